@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
-project(multiraft VERSION 0.5.0 LANGUAGES CXX C)
+project(multiraft VERSION 0.6.0 LANGUAGES CXX C)
 # The version that binaries and packages report. A release has no suffix.
-set(MR_VERSION ${PROJECT_VERSION})
+set(MR_VERSION ${PROJECT_VERSION}-dev)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -23,7 +23,9 @@ set(MR_COMPILED_APART
 set(MR_COMPILED_ALONE
   src/cluster/placer/placement_test.cc src/kv/command_test.cc src/raft/lease_test.cc
   src/raft/membership_test.cc src/raft/read_index_test.cc src/raft/replication_test.cc
-  src/registry/registry_ranges_test.cc)
+  src/registry/registry_ranges_test.cc
+  # backup_sim defines these functions itself, so they need an object file of their own.
+  src/cli/exit_cleanup.cc)
 
 # A unit needs up to 1.5 GiB, so Ninja compiles no more of them at once than fit into the memory.
 if(MULTIRAFT_UNITY AND PROJECT_IS_TOP_LEVEL AND NOT CMAKE_JOB_POOL_COMPILE)

@@ -375,6 +375,12 @@ std::vector<registry::RegistryCommand> commands() {
                                                .error = "full"}},
       registry::NoteBackupEvent{"backup-1", registry::NoteBackupEvent::Type::kVerifyFailed, "id1",
                                 "damaged"},
+      registry::ReportBackup{
+          .name = "backup-1",
+          .checks = {{7, "1", "head", "", {{{1, 2}}}, 1, 60, 2, 1, 2, "failed"}}},
+      registry::BeginEpoch{"1", 7, registry::EpochCause::kCopy, 2},
+      registry::UpdateFence{.start = "a", .end = "b", .holder = "h1", .note = "n", .now_ms = 2},
+      registry::NoteFirstWrite{},
       registry::ReportBackup{"save"},
       registry::DeleteBackup{"save"},
       registry::VoteMoved{GroupId(1), ReplicaId::make(NodeId(1), 2), ReplicaId::make(NodeId(2), 4)},

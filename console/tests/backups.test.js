@@ -44,7 +44,8 @@ describe("backups", () => {
   function report(more) {
     const now = new Date().toISOString();
     return node.ask("PUT", "/v1/backups/backup-1", { follower: "ab12", location_id: "cd34",
-      max_age: 300, period: { oldest: now, newest: now }, ...more });
+      max_age: 300, period: { oldest: now, newest: now }, checks: { agent_version: 99 },
+      ...more });
   }
 
   /** Reports like a running agent until the page shows this text, however long that takes. */
@@ -52,8 +53,10 @@ describe("backups", () => {
     await report(more) && await place.getByText(text).count() > 0, String(text));
 
   test("the oldest and the newest point are not presented as one period", async () => {
-    await report();
-    await tab.sees(/may be gaps.*multiraftctl backup inspect LOCATION/);
+    const ago = (seconds) => new Date(Date.now() - 1_000 * seconds).toISOString();
+    await report({ checks: { gaps: [{ from: ago(90), until: ago(30) }],
+      gap_count: 3 } });
+    await tab.sees(/\d:\d\d to .*, and 2 earlier; see multiraftctl backup inspect/);
   });
 
   for (const [signal, state] of [["SIGTERM", "no agent"], ["SIGKILL", "not reporting"]]) {

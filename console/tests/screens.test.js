@@ -77,7 +77,7 @@ describe("an open cluster", () => {
     assert.equal(await read("orders/0"), "theirs");
     await tab.button("Close").click();
     await page.getByRole("region", { name: "Value" }).getByText("theirs").waitFor();
-    await tab.act("Edit", { Value: "6d 69", "Written as": "hex" });
+    await tab.act("Edit", { "Written as": "hex", Value: "6d 69" });
     await page.getByRole("region", { name: "Value" }).getByText(/^mi$/).waitFor();
     await tab.act("Delete", { confirm: "0" });
     await tab.sees("There is no such key.");
@@ -262,7 +262,9 @@ describe("an open cluster", () => {
       location: "s3://bucket/<b>prod", max_age: 300, period: { oldest, newest: point },
       base_at: oldest, groups: [{ id: "7" }], error: "the bucket is <b>full",
     });
-    await node.ask("PUT", "/v1/backups/backup-2", { follower: "ab12" });
+    await node.ask("PUT", "/v1/backups/backup-2", {
+      follower: "ab12", checks: { agent_version: 7 },
+    });
     const card = page.getByRole("region", { name: "backup-1" });
     for (const text of ["stale", "s3://bucket/<b>prod", "3 h ago; limit 5 min", "5 days ago",
       "7: not saved yet", "the bucket is <b>full"]) await card.getByText(text).first().waitFor();

@@ -43,6 +43,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     apply_parsed(backups, report, api::parse_backup_report(body, report));
     registry::NoteBackupEvent event{.name = "name", .now_ms = kNowMs};
     apply_parsed(backups, event, api::parse_backup_event(body, event));
+    registry::BeginEpoch epoch;
+    MR_ASSERT(is_utf8(api::parse_epoch_request(body, epoch)));
   }
   const std::vector<service::BackupHealth> assessed = service::assess_backups(backups, kNowMs);
   for (const service::BackupHealth& backup : assessed) {

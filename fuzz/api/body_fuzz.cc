@@ -1,5 +1,6 @@
 // Every body is understood or refused with a reason. The result does not depend on the chunks.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -69,6 +70,22 @@ void check_refresh(std::string_view text) {
   }
 }
 
+/// The writes of a fence's holder must fit into a command too.
+void check_fences(std::string_view text) {
+  for (const auto parse : {api::parse_new_fence_body, api::parse_fence_change_body}) {
+    api::FenceBody body;
+    for (const char c : parse(text, body)) MR_ASSERT(c >= ' ' && c < 0x7f);
+  }
+  api::FenceWritesBody body;
+  if (!api::parse_fence_writes_body(text, body).empty()) return;
+  std::ranges::sort(body.writes, {}, &kv::FenceWrite::key);
+  if (body.writes.empty() || !kv::check_fence_writes(body.writes)) return;
+  const kv::FenceCommand command{
+      kv::FenceCommand::Action::kWrite, {1, body.token, kv::FenceMark::Phase::kAll}, body.writes};
+  const SharedBytes bytes = kv::encode_fence_command(command);
+  MR_ASSERT(kv::decode_fence_command(bytes.view()) == command);
+}
+
 /// An accepted rule can be read again as it is shown.
 void check_rule(std::string_view text) {
   placement::Rule rule;
@@ -92,6 +109,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   check_transaction(text);
   check_refresh(text);
+  check_fences(text);
   check_rule(text);
 
   const Decoded whole = decode(text, size);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "continuous/layout.h"
 #include "continuous/retention_files.h"
+#include "continuous/scrub_progress.h"
 #include "continuous/times.h"
 #include "continuous/typed_moment.h"
 #include "fuzz/input.h"
@@ -20,8 +21,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(encode(*identity) == bytes);
   }
   if (const auto start = continuous::decode_start(bytes)) MR_ASSERT(encode(*start) == bytes);
+  if (const auto head = continuous::Head::parse(bytes)) MR_ASSERT(head->text() == bytes);
   if (const auto ages = continuous::decode_ages(bytes)) {
     MR_ASSERT(continuous::encode_ages(*ages) == bytes);
+  }
+  if (const auto progress = continuous::decode_scrub_progress(bytes)) {
+    MR_ASSERT(encode(*progress) == bytes);
   }
   if (const auto file = continuous::KeepFile::parse(bytes)) MR_ASSERT(file->path() == bytes);
   if (const auto file = continuous::AgesFile::parse(bytes)) MR_ASSERT(file->path() == bytes);

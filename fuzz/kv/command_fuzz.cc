@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "kv/command.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/range_merge.h"
 #include "kv/txn/step.h"
@@ -43,6 +44,8 @@ SharedBytes encode(const kv::CommandView& view, bool grows) {
       return kv::encode_step(*kv::decode_step(view.value));
     case kv::CommandKind::kPin:
       return kv::encode_pin_command(*kv::decode_pin_command(view.value));
+    case kv::CommandKind::kFence:
+      return kv::encode_fence_command(*kv::decode_fence_command(view.value));
     case kv::CommandKind::kFreeze:
     case kv::CommandKind::kAbsorb:
     case kv::CommandKind::kCancelMerge:

@@ -69,7 +69,7 @@ test("a search understands identifiers, parts of them, word forms and typing err
       ["typescript if_absent", /PutOptions\.ifAbsent/],
       ["Idempotency-Key", /reference\/http\.html/],
       ["how do I remove a node?", /#remove-a-node/],
-      ["undo a deletion", /operate\/continuous-backup\.html/],
+      ["undo a deletion", /operate\/undo\.html/],
       ["transactoin", /use\/transactions\.html/],
     ] as const) {
       assert.match((await search(page, query)).join("\n"), expected, query);

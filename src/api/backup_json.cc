@@ -125,8 +125,38 @@ std::string take_progress_field(const BackupField& field, registry::BackupProgre
   return field.unknown();
 }
 
+std::string take_gaps(const BackupField& field, std::vector<registry::BackupGap>& gaps) {
+  if (!field.value.is_array()) return field.must_be("a list");
+  for (const json::value& item : field.value.get_array()) {
+    registry::BackupGap& gap = gaps.emplace_back();
+    std::string wrong = BackupField{"gaps[]", item}.take_object([&gap](const BackupField& each) {
+      if (each.name == "from") return each.take_time(gap.from_ms);
+      return each.name == "until" ? each.take_time(gap.until_ms) : each.unknown();
+    });
+    if (!wrong.empty()) return wrong;
+  }
+  return {};
+}
+
+std::string take_check_field(const BackupField& field, registry::BackupCheckReport& out) {
+  const std::string_view name = field.name;
+  if (name == "agent_version") return field.take_number(out.agent_version);
+  if (name == "epoch") return field.take(out.epoch);
+  if (name == "head") return field.take(out.head.emplace());
+  if (name == "previous_head") return field.take(out.previous_head.emplace());
+  if (name == "gaps") return take_gaps(field, out.gaps.emplace());
+  if (name == "gap_count") return field.take_number(out.gap_count);
+  if (name == "verify_max_age") return field.take_number(out.verify_max_age_seconds.emplace());
+  if (name == "scrubbed_at") return field.take_time_or_null(out.scrubbed_ms.emplace());
+  if (name == "point_requests_served") return field.take_number(out.point_requests_served);
+  if (name == "served_point") return field.take_time_or_null(out.served_point_ms);
+  if (name == "last_point_error") return field.take(out.last_point_error.emplace());
+  return field.unknown();
+}
+
 std::optional<NoteBackupEvent::Type> backup_event_type(std::string_view name) {
   if (name == "base_requested") return NoteBackupEvent::Type::kBaseRequested;
+  if (name == "point_requested") return NoteBackupEvent::Type::kPointRequested;
   if (name == "verified") return NoteBackupEvent::Type::kVerified;
   if (name == "verify_failed") return NoteBackupEvent::Type::kVerifyFailed;
   if (name == "loss_accepted") return NoteBackupEvent::Type::kLossAccepted;
@@ -165,6 +195,29 @@ void put_backup_details(responses::BackupRecord& out, const registry::BackupDeta
   out.history_lost_at = time_unless_zero(details.history_lost_ms);
 }
 
+void put_backup_checks(responses::BackupRecord& out, const service::BackupHealth& backup,
+                       const registry::Epoch& epoch) {
+  const registry::BackupChecks& checks = backup.record.checks;
+  out.cluster_epoch = epoch.text();
+  out.cluster_epoch_parent = responses::unless_empty(epoch.parent);
+  out.cluster_epoch_began_at = time_unless_zero(epoch.began_ms);
+  out.epoch_of_restore = epoch.cause == registry::EpochCause::kRestore;
+  out.access_digest = backup.access_digest;
+  out.epoch = responses::unless_empty(checks.epoch);
+  out.head = responses::unless_empty(checks.head);
+  out.gaps.emplace();
+  for (const registry::BackupGap& gap : checks.gaps) {
+    out.gaps->push_back({time_text(gap.from_ms), time_text(gap.until_ms)});
+  }
+  out.gap_count = checks.gap_count;
+  out.verify_max_age = checks.verify_max_age_seconds;
+  out.scrubbed_at = time_unless_zero(checks.scrubbed_ms);
+  out.point_requests = checks.point_requests;
+  out.point_requests_served = checks.point_requests_served;
+  out.served_point = time_unless_zero(checks.served_point_ms);
+  out.last_point_error = responses::unless_empty(checks.last_point_error);
+}
+
 }  // namespace
 
 std::string parse_backup_report(std::string_view body, registry::ReportBackup& report) {
@@ -174,6 +227,11 @@ std::string parse_backup_report(std::string_view body, registry::ReportBackup& r
     if (field.name == "replaces") return field.take(report.replaces);
     if (field.name == "max_age") return field.take_number(report.max_age_seconds.emplace());
     if (field.name == "restore_point") return field.take_time(report.restore_point_ms);
+    if (field.name == "checks") {
+      registry::BackupCheckReport& checks = report.checks.emplace();
+      return field.take_object(
+          [&checks](const BackupField& member) { return take_check_field(member, checks); });
+    }
     if (!report.progress) report.progress.emplace();
     return take_progress_field(field, *report.progress);
   });
@@ -189,9 +247,20 @@ std::string parse_backup_event(std::string_view body, NoteBackupEvent& event) {
   });
   if (!wrong.empty()) return wrong;
   const std::optional<NoteBackupEvent::Type> type = backup_event_type(type_name);
-  if (!type) return "\"type\" must be base_requested, verified, verify_failed or loss_accepted";
+  if (!type) {
+    return "\"type\" must be base_requested, point_requested, verified, verify_failed or "
+           "loss_accepted";
+  }
   event.type = *type;
   return {};
+}
+
+std::string parse_epoch_request(std::string_view body, registry::BeginEpoch& request) {
+  std::string wrong = parse_backup_body(body, [&request](const BackupField& field) {
+    return field.name == "previous" ? field.take(request.previous) : field.unknown();
+  });
+  if (!wrong.empty() || registry::is_feed_name(request.previous)) return wrong;
+  return "\"previous\" must be the id of the epoch that ends, as GET /v1/cluster shows it";
 }
 
 responses::BackupRecord backup_response(const service::BackupHealth& backup) {
@@ -212,6 +281,7 @@ responses::BackupRecord backup_response(const service::BackupHealth& backup) {
     out.problems->emplace_back(service::code_of(fault).name());
   }
   if (backup.is_detailed) put_backup_details(out, record.details);
+  if (backup.cluster_epoch) put_backup_checks(out, backup, *backup.cluster_epoch);
   return out;
 }
 

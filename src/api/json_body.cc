@@ -327,6 +327,29 @@ std::string parse_feed_body(std::string_view text, FeedBody& out) {
   return wrong;
 }
 
+std::string parse_new_fence_body(std::string_view text, FenceBody& out) {
+  out = {};
+  std::string note;
+  Field fields[] = {{"holder", "a string", &out.holder}, optional_text("note", note)};
+  std::string wrong = parse_object_with_span(text, out.span, fields);
+  if (fields[1].seen) out.note = std::move(note);
+  return wrong;
+}
+
+std::string parse_fence_change_body(std::string_view text, FenceBody& out) {
+  out = {};
+  std::string note, phase;
+  Field fields[] = {{"holder", "a string", &out.holder},
+                    optional_text("note", note),
+                    optional_text("phase", phase),
+                    optional_text("replaces", out.replaces)};
+  std::string wrong = parse_flat_object(text, fields, /*skips_unknown=*/false);
+  if (fields[1].seen) out.note = std::move(note);
+  out.refuses_reads = phase == "all";
+  if (!wrong.empty() || !fields[2].seen || out.refuses_reads || phase == "writes") return wrong;
+  return R"(the field "phase" is neither "writes" nor "all")";
+}
+
 std::string parse_consumer_body(std::string_view text, ConsumerCall call, ConsumerBody& out) {
   out = {};
   std::vector<Field> fields = {optional_text("position", out.position),

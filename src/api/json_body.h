@@ -50,6 +50,16 @@ struct FeedBody {
   std::optional<bool> compact;
 };
 
+/// The body of a new write fence, or of a change of one.
+struct FenceBody {
+  std::string holder;
+  std::optional<std::string> note;
+  SpanFields span;  ///< Only for a new fence.
+  // -- Only for a change.
+  std::string replaces;
+  bool refuses_reads = false;  ///< "phase" is "all".
+};
+
 enum class ConsumerCall : uint8_t { kOpen, kRead, kAcknowledge };
 /// {"position":"...","session":"7"}, or an empty body. A text is empty if its field is absent.
 struct ConsumerBody {
@@ -78,6 +88,8 @@ std::string parse_snapshot_body(std::string_view text, SnapshotBody& out);
 /// {"ttl":300}, or an empty body.
 std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& ttl_seconds);
 std::string parse_feed_body(std::string_view text, FeedBody& out);
+std::string parse_new_fence_body(std::string_view text, FenceBody& out);
+std::string parse_fence_change_body(std::string_view text, FenceBody& out);
 std::string parse_consumer_body(std::string_view text, ConsumerCall call, ConsumerBody& out);
 /// {"position":"..."}. An empty body or object gives an empty position; an empty string is an
 /// error.

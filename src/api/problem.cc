@@ -39,6 +39,7 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
                   : error.reason == "no_such_operation"  ? "There is no such operation"
                   : error.reason == "no_such_copy"       ? "There is no such copy"
                   : error.reason == "no_such_feed"       ? "There is no such feed"
+                  : error.reason == "no_such_fence"      ? "There is no such fence"
                   : error.reason == "no_such_backup"     ? "There is no such backup"
                   : error.reason == "no_such_rule"       ? "There is no such rule"
                   : error.reason == "no_such_user"       ? "There is no such user"

@@ -72,6 +72,26 @@ class TransactionParser {
     return std::move(wrong_);
   }
 
+  std::string run_fence_writes(const json::value& document, FenceWritesBody& body) {
+    const std::string form = R"(: send {"token":"...","writes":[...]})";
+    if (!document.is_object()) return "the body is not a JSON object" + form;
+    for (const auto& field : document.get_object()) {
+      if (field.key() == "writes") {
+        each(field,
+             [&](const json::object& o) { take_fence_write(o, body.writes.emplace_back()); });
+      } else if (field.key() == "token") {
+        const json::string* const token = field.value().if_string();
+        if (token == nullptr || !parse_number(*token, body.token)) body.token = 0;
+      } else {
+        return "the body has the unknown field " + quoted_name(field.key()) + form;
+      }
+    }
+    where_.clear();
+    if (body.token == 0) fail(R"(needs the "token" of the fence, written as a string)");
+    if (!document.get_object().contains("writes")) fail("has no \"writes\"" + form);
+    return std::move(wrong_);
+  }
+
  private:
   template <class Take>
   void each(const json::key_value_pair& field, Take take) {
@@ -287,6 +307,27 @@ class TransactionParser {
     operations.push_back(operation);
   }
 
+  void take_fence_write(const json::object& fields, kv::FenceWrite& write) {
+    std::optional<std::string_view> key;
+    bool deletes = false;
+    for (const auto& field : fields) {
+      if (field.key() == "delete") {
+        take_flag(field, deletes);
+      } else if (field.key() == "expires_at_ms") {
+        write.expires_at = kv::WallTime(whole_number(field.value()).value_or(0));
+        if (!write.expires_at) fail(R"(has an "expires_at_ms" that is not a positive number)");
+      } else if (!take_bytes(field, "key", key) && !take_bytes(field, "value", write.value)) {
+        unknown(field.key());
+      }
+    }
+    if (!key) fail("has no \"key\"");
+    if (deletes == write.value.has_value()) fail(R"(must have either a "value" or "delete":true)");
+    write.key = key.value_or("");
+    check_key(write.key);
+    out_.transaction.then.push_back(
+        {kv::Operation::Kind::kPut, write.key, write.value.value_or("")});
+  }
+
   void take_by(const json::value& value, kv::Operation& operation) {
     std::optional<int64_t> by;
     if (value.is_int64()) by = value.get_int64();
@@ -344,7 +385,9 @@ class TransactionParser {
   std::string wrong_;
 };
 
-std::string parse_operations(std::string_view text, TransactionBody& out, bool is_batch) {
+/// `take(parser, document)` returns what is wrong with a document of an acceptable size.
+template <class Take>
+std::string parse_values(std::string_view text, TransactionBody& out, const Take& take) {
   out.transaction.clear();
   out.texts.clear();
   json::monotonic_resource memory;
@@ -359,7 +402,14 @@ std::string parse_operations(std::string_view text, TransactionBody& out, bool i
     return "more than 1024 compares and operations, or more than 4 MiB of keys and values "
            "besides one value of up to 8 MiB: send the body in parts";
   }
-  return wrong.empty() ? TransactionParser(out).run(document, is_batch) : wrong;
+  TransactionParser parser(out);
+  return wrong.empty() ? take(parser, document) : wrong;
+}
+
+std::string parse_operations(std::string_view text, TransactionBody& out, bool is_batch) {
+  return parse_values(text, out, [&](TransactionParser& parser, const json::value& document) {
+    return parser.run(document, is_batch);
+  });
 }
 
 std::string parse_selectors(std::string_view text, RefreshBody& out, bool releases) {
@@ -395,6 +445,14 @@ std::string parse_transaction_body(std::string_view text, TransactionBody& out) 
 
 std::string parse_batch_body(std::string_view text, TransactionBody& out) {
   return parse_operations(text, out, /*is_batch=*/true);
+}
+
+std::string parse_fence_writes_body(std::string_view text, FenceWritesBody& out) {
+  out.token = 0;
+  out.writes.clear();
+  return parse_values(text, out, [&](TransactionParser& parser, const json::value& document) {
+    return parser.run_fence_writes(document, out);
+  });
 }
 
 std::optional<Problem> problem_of(const TransactionBody& body, std::string wrong) {

@@ -9,6 +9,7 @@
 
 #include "api/problem.h"
 #include "kv/command.h"
+#include "kv/fence_command.h"
 #include "kv/txn/part_read.h"
 #include "service/txn/reservation.h"
 
@@ -33,6 +34,15 @@ std::string parse_keys_body(std::string_view text, std::vector<std::string>& key
 
 /// {"ops":[O...]}: appends them to `transaction.then`, in order. Returns the same.
 std::string parse_batch_body(std::string_view text, TransactionBody& out);
+
+/// `transaction` has the same keys and values as `writes`, so that problem_of() checks their sizes.
+struct FenceWritesBody : TransactionBody {
+  uint64_t token = 0;
+  std::vector<kv::FenceWrite> writes;
+};
+
+/// {"token":"7","writes":[{"key":"a","value":"1"},{"key":"b","delete":true}]}. Returns the same.
+std::string parse_fence_writes_body(std::string_view text, FenceWritesBody& out);
 
 struct RefreshBody {
   std::vector<kv::Selector> selectors;

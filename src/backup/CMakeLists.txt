@@ -7,6 +7,7 @@ mr_module(backup COLD
          archive_writer.h clients.h progress.h source.h source_check.h workers.h
          group_fetcher.h key_cover.h key_loader.h load_pipeline.h low_water_mark.h node_clients.h
          piece.h cluster_clock.h lock_value.h range_recovery.h
+         access.h relation.h restore_permissions.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
@@ -16,12 +17,14 @@ mr_module(backup COLD
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
           range_saver.cc cluster_clock.cc lock_value.cc range_recovery.cc
+          access.cc relation.cc restore_permissions.cc restore_target.cc
   DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_responses mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers
                Boost::json absl::strings absl::time)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc
+          access_test.cc relation_test.cc restore_permissions_test.cc
   DEPS mr_backup mr_storage_testing mr_env_sim Boost::json)
 mr_test(backup_steps_test
   SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc

@@ -279,18 +279,6 @@ Result<PlacementAnswer> ask_placement(client::Client& client) {
   return placement;
 }
 
-Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
-                               std::string_view start, std::string_view end) {
-  std::string target = keyspace + "/kv?count_only=true";
-  if (!start.empty()) target += "&" + key_parameter("start", start);
-  if (!end.empty()) target += "&" + key_parameter("end", end);
-  const auto answer = get(client, std::move(target));
-  if (!answer) return answer.status();
-  const auto count = number_in(*answer, "count");
-  if (!count) return no_answer("a count");
-  return *count;
-}
-
 Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
                 std::string_view end,
                 const std::function<void(const std::vector<std::string>&)>& on_page) {

@@ -48,11 +48,8 @@ Result<uint64_t> ask_cluster_version(client::Client& client);
 bool is_default_group_dispensable(client::Client& client);
 /// The nodes that are live, with their labels.
 Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client);
-/// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end
-/// of the keyspace.
-Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,
-                               std::string_view start = {}, std::string_view end = {});
-/// Lists these keys, and passes them to `on_page` in ascending order.
+/// Lists the keys in [start, end) below "/v1" or "/v1/groups/7", and passes them to `on_page` in
+/// ascending order. An empty `end` is the end of the keyspace.
 Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
                 std::string_view end,
                 const std::function<void(const std::vector<std::string>&)>& on_page);

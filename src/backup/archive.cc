@@ -17,6 +17,8 @@ constexpr std::string_view kPlainVersion = "1";
 constexpr std::string_view kPackedVersion = "2";
 /// Programs that do not know partial backups must not take one for a whole one.
 constexpr std::string_view kPartialSuffix = " partial";
+/// Makes 0.5.0 report a newer version instead of an unknown line.
+constexpr std::string_view kEpochSuffix = " epoch";
 
 Status corrupt(const std::string& what) { return {StatusCode::kCorruption, what}; }
 
@@ -51,6 +53,13 @@ class Words {
 
 }  // namespace
 
+bool is_epoch(std::string_view text) {
+  const size_t dash = text.find_first_not_of("0123456789");
+  if (dash == std::string_view::npos) return text == kFirstEpoch;
+  return dash > 0 && dash <= 10 && text[dash] == '-' && text.size() == dash + 9 &&
+         text.find_first_not_of("0123456789abcdef", dash + 1) == std::string_view::npos;
+}
+
 bool is_file_name(std::string_view name) {
   if (name == kRegistryFile) return true;
   if (!name.starts_with("group-") && !name.starts_with("range-")) return false;
@@ -61,8 +70,10 @@ bool is_file_name(std::string_view name) {
 std::string encode(const Archive& archive) {
   std::string text = std::string(kTitle);
   text.append(archive.is_packed ? kPackedVersion : kPlainVersion);
+  text.append(archive.epoch.empty() ? "" : kEpochSuffix);
   text.append(archive.is_partial() ? kPartialSuffix : "").append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
+  if (!archive.epoch.empty()) text += "epoch " + archive.epoch + "\n";
   text += "taken " + std::to_string(archive.taken_ms) + "\n";
   if (archive.is_packed && archive.snapshot_ms != 0) {
     text += "snapshot " + std::to_string(archive.snapshot_ms) + "\n";
@@ -91,6 +102,8 @@ Result<Archive> decode_archive(std::string_view text) {
     return corrupt("offset 0: the list fails its checksum");
   }
   if (version.ends_with(kPartialSuffix)) version.remove_suffix(kPartialSuffix.size());
+  const bool has_epoch = version.ends_with(kEpochSuffix);
+  if (has_epoch) version.remove_suffix(kEpochSuffix.size());
   if (version != kPlainVersion && version != kPackedVersion) {
     return Status(StatusCode::kUnsupported, "offset " + std::to_string(kTitle.size()) +
                                                 ": a newer version of multiraft has written it");
@@ -104,6 +117,8 @@ Result<Archive> decode_archive(std::string_view text) {
     const std::string_view kind = words.next();
     if (kind == "cluster") {
       archive.cluster = ClusterId(words.number());
+    } else if (kind == "epoch" && has_epoch) {
+      archive.epoch = words.next();
     } else if (kind == "taken") {
       archive.taken_ms = words.number();
     } else if (kind == "snapshot" && archive.is_packed) {
@@ -132,6 +147,8 @@ Result<Archive> decode_archive(std::string_view text) {
     if (!words.complete()) return corrupt("offset " + std::to_string(at) + ": a malformed line");
     at = end + 1;
   }
+  if (has_epoch && !is_epoch(archive.epoch))
+    return corrupt("offset 0: the list has no valid epoch");
   return archive;
 }
 

@@ -44,10 +44,16 @@ struct Archive {
   /// if `is_packed`.
   uint64_t snapshot_ms = 0;
   std::vector<UnchangedGroup> unchanged{};  ///< Only in a continuous backup's sets of groups.
+  /// Of the cluster (registry/epoch.h). Empty stands for kFirstEpoch, as below cluster version 7.
+  std::string epoch{};
 
   bool is_partial() const { return !missing.empty() || !undecided.empty(); }
   friend bool operator==(const Archive&, const Archive&) = default;
 };
+
+inline constexpr const char* kFirstEpoch = "1";
+/// True for the text of an epoch, such as "1" or "2-0a1b2c3d".
+bool is_epoch(std::string_view text);
 
 inline constexpr std::string_view kListName = "MANIFEST";
 inline constexpr std::string_view kRegistryFile = "registry";

@@ -29,7 +29,10 @@ client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
   if (!query.position.empty()) body["position"] = query.position;
   if (!feed.session.empty()) body["session"] = feed.session;
   if (feed.reports_idle) body["idle"] = true;
-  return {"POST", feed.path + "/read", {}, json::serialize(body), "application/json"};
+  std::vector<client::Field> fields;
+  if (feed.has_heartbeats) fields.push_back({"Multiraft-Heartbeat", "true"});
+  return {"POST", feed.path + "/read", std::move(fields), json::serialize(body),
+          "application/json"};
 }
 
 /// A span with a missing boundary would delete more keys than it should.
@@ -72,8 +75,11 @@ class ChangeResponse {
     if (!events_.feed(bytes) && status_) {
       status_ = Status(StatusCode::kTooLarge, client::kEventIsTooLarge);
     }
-    return status_.is_ok();
+    // Before its first checkpoint, a connection may be in a scan that would have to begin again.
+    is_abandoned_ = status_ && has_checkpoint_ && consumer_.wants_checkpoint();
+    return status_ && !is_abandoned_;
   }
+  bool is_abandoned() const { return is_abandoned_; }
   const Status& status() const { return status_; }
   const std::string& position() const { return point_.position(); }
   bool has_position() const { return has_position_; }
@@ -95,6 +101,7 @@ class ChangeResponse {
     MR_RETURN_IF_ERROR(consumer_.take(point_.advance(event.id)));
     has_position_ = true;
     if (event.name != "checkpoint" && event.name != "idle") return consumer_.pass(event.id);
+    has_checkpoint_ = true;
     const Checkpoint checkpoint{event.id,
                                 responses::from_text<responses::Checkpoint>(event.data).time};
     return event.name == "idle" ? consumer_.note_idle(checkpoint)
@@ -107,6 +114,8 @@ class ChangeResponse {
     if (status_) status_ = take(event);
   }};
   bool has_position_ = false;
+  bool has_checkpoint_ = false;
+  bool is_abandoned_ = false;
   Status status_;
 };
 
@@ -123,13 +132,16 @@ KeyChange KeyChange::from(const json::value& item, Kind kind) {
 Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
                      ChangeConsumer& consumer) {
   bool waits = query.waits_at_start;
-  for (bool is_outage_noted = false;; wait_for(env, kReconnectNs)) {
+  bool is_abandoned = false;
+  for (bool is_outage_noted = false;; wait_for(env, is_abandoned ? 0 : kReconnectNs)) {
+    consumer.note_connection();
     client::Request request = query.feed ? feed_request(query, *query.feed) : watch_request(query);
     ChangeResponse events(query.position, consumer);
     Failure end = client.call(std::move(request),
                               [&events](std::string_view bytes) { return events.feed(bytes); });
     if (!events.status()) return events.status();
     query.position = events.position();
+    is_abandoned = events.is_abandoned();
     waits |= events.has_position();
     is_outage_noted &= !events.has_position();
     if (end && end->status == 200 && end->field("Content-Type").starts_with("text/event-stream")) {

@@ -50,6 +50,12 @@ class ChangeConsumer {
   virtual Status pass(const std::string& /*position*/) { return Status::ok(); }
   /// Nothing has changed since the last checkpoint, which was still current at this time.
   virtual Status note_idle(const Checkpoint& /*checkpoint*/) { return Status::ok(); }
+  /// The reader is about to connect. Each later checkpoint has all writes that were acknowledged
+  /// before this call, and the first one does not wait for the interval.
+  virtual void note_connection() {}
+  /// True makes the reader connect again at its position, in order to get such a checkpoint. It
+  /// asks whenever bytes arrive, but only on a connection that has had a checkpoint.
+  virtual bool wants_checkpoint() { return false; }
   /// The reader has begun to wait for the cluster.
   virtual void note_outage(const Failure& failure) = 0;
 };
@@ -59,6 +65,7 @@ struct FeedRoute {
   std::string path;
   std::string session{};  ///< Empty for a reader that only looks.
   bool reports_idle = false;
+  bool has_heartbeats = false;  ///< Bytes arrive every second, also while nothing changes.
 };
 
 struct ChangeQuery {

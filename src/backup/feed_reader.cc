@@ -91,7 +91,7 @@ Failure FeedReader::run(std::string position) {
   if (has_own_stream_) {
     failure = prepare_stream(feed, query.position);
     if (failure) return *failure;
-    query.feed = FeedRoute{path_, session_, options_.reports_idle};
+    query.feed = FeedRoute{path_, session_, options_.reports_idle, options_.has_heartbeats};
     if (feed.compact.value_or(false)) consumer_.note_compact();
   } else if (options_.needs_options) {
     return Status(StatusCode::kUnsupported,

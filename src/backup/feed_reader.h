@@ -40,6 +40,7 @@ struct FeedOptions {
   bool takes_over = false;
   bool reports_idle = false;
   bool makes_compact = false;
+  bool has_heartbeats = false;  ///< For a consumer that implements wants_checkpoint().
   /// Below cluster version 6, the reader fails with kUnsupported instead.
   bool needs_options = false;
   /// For a run without a position: any position that this consumer has had, which identifies it.
@@ -83,6 +84,8 @@ class FeedReader final : private ChangeConsumer {
   Status note_idle(const Checkpoint& checkpoint) override {
     return consumer_.note_idle(checkpoint);
   }
+  void note_connection() override { consumer_.note_connection(); }
+  bool wants_checkpoint() override { return consumer_.wants_checkpoint(); }
   void note_outage(const Failure& failure) override { consumer_.note_outage(failure); }
 
   client::Client& client_;

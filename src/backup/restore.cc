@@ -63,7 +63,7 @@ Status Restorer::run() {
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
                         "with --continue, or abandoned with multiraftctl backup abandon"
                       : "keys may be missing and placement may stay paused until the restore is "
-                        "resumed with --continue");
+                        "resumed with --continue --merge");
   }
   return restored;
 }
@@ -103,12 +103,15 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   if (!has_work || !*has_work) return has_work;
   MR_RETURN_IF_ERROR(find_stores(former));
   MR_RETURN_IF_ERROR(skip_unused_default_group());
-  // A restore that is already recorded has nothing to gain from a refusal.
-  if (journal_.unfinished() == nullptr) {
+  MR_RETURN_IF_ERROR(plan_access(former));
+  // A restore that is already recorded has passed these checks, and has loaded keys since.
+  if (!is_resumed()) {
     MR_RETURN_IF_ERROR(check_has_keys(former));
     MR_RETURN_IF_ERROR(check_obstacles(former));
+    MR_RETURN_IF_ERROR(check_target());
   }
-  if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
+  MR_RETURN_IF_ERROR(plan_revocations());
+  announce_access();
   if (options_.is_dry) return false;
 
   const Result<kv::Revision> floor =
@@ -140,8 +143,8 @@ Status Restorer::check_has_keys(const registry::RegistryView& former) {
                 "by an empty one. Use a backup from before that recovery, or choose such a time "
                 "with --at"};
   }
-  options_.warn("warning: " + empty + ". Check --start, --end and the time of the backup");
-  return Status::ok();
+  return {StatusCode::kNotFound,
+          empty + ", so nothing was changed. Check --start, --end and the time of the backup"};
 }
 
 Status Restorer::check_obstacles(const registry::RegistryView& former) {
@@ -186,13 +189,14 @@ Result<bool> Restorer::check_history() {
   }
   const registry::RestoreRecord* earlier = journal_.latest_of(source_);
   if (earlier == nullptr || options_.repeats) return true;
-  // Without --continue the target must be empty, for example because it was lost once more.
+  // A part may have been lost once more. check_target() refuses it if it still has keys.
   const bool has_finished = earlier->state == registry::RestoreState::kFinished;
   if (!options_.goes_on && (is_part() || !has_finished)) return true;
-  const std::string ended = std::string(has_finished ? "this restore has already finished"
-                                                     : "this restore was abandoned") +
-                            ", so nothing is loaded. To run it once more, which also restores what "
-                            "was deleted since, use multiraftctl backup restore --again";
+  const std::string ended =
+      std::string(has_finished ? "this restore has already finished"
+                               : "this restore was abandoned") +
+      ", so nothing is loaded. To run it once more, which also restores what "
+      "was deleted since, repeat the command with --again --merge and without --continue";
   if (!options_.goes_on || !(has_finished || options_.accepts_abandoned)) {
     return Status(StatusCode::kConflict, ended);
   }
@@ -201,11 +205,10 @@ Result<bool> Restorer::check_history() {
 }
 
 Status Restorer::restore(const registry::RegistryView& former) {
-  if (resumed_at_.file == 0) {
-    // Revocations come first, so that a revoked certificate never sees any restored key.
-    MR_RETURN_IF_ERROR(restore_revocations(former));
-    MR_RETURN_IF_ERROR(create_groups(former));
-  }
+  // Revocations come first, so that a revoked certificate never sees any restored key. A resumed
+  // run adds those that the backup has got since.
+  MR_RETURN_IF_ERROR(restore_revocations());
+  if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(create_groups(former));
   has_groups_ = true;
   connect_to_nodes();
   // Also where there are no keys, the revisions continue above those of the former cluster.
@@ -232,14 +235,6 @@ Status Restorer::close_groups(const registry::RegistryView& former) {
   }
 }
 
-Status Restorer::check_all_empty(const registry::RegistryView& former) {
-  for (const GroupId group : explicit_groups()) {
-    MR_RETURN_IF_ERROR(check_empty("/v1/groups/" + to_string(group)));
-  }
-  for (const Span& keys : scope_.spans) MR_RETURN_IF_ERROR(check_empty("/v1", keys));
-  return !is_part() && former.ranges().size() > 0 ? check_empty("/v1") : Status::ok();
-}
-
 Status Restorer::restore_all(const registry::RegistryView& former) {
   if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(prepare_ranges(former));
   // The record of a restore holds placement. Without one, this run has to pause and resume it.
@@ -258,7 +253,7 @@ Status Restorer::restore_all(const registry::RegistryView& former) {
     options_.warn("placement is paused, as it was when the backup was taken");
   }
   // After the keys, so that no client with a former token sees or changes a part of them.
-  MR_RETURN_IF_ERROR(set_users(*former.users()));
+  if (restores_users()) MR_RETURN_IF_ERROR(restore_users());
   return resumes_placement ? pause_placement(false) : Status::ok();
 }
 
@@ -340,9 +335,10 @@ Status Restorer::check() {
                                        " ranges. To restore it anyway, add --partial"};
   }
   // A user who has mistyped the endpoint should not have to wait.
-  const auto cluster = ask_cluster(options_.is_checked ? client_ : *direct_client_);
-  if (!cluster) return cluster.status();
-  if (*cluster == archive_.cluster && !is_part()) {
+  Result<ClusterHistory> history = ask_history(options_.is_checked ? client_ : *direct_client_);
+  if (!history) return history.status();
+  history_ = std::move(*history);
+  if (history_.cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
             "this is the cluster that was saved: a backup is restored into a new one. To restore "
             "data that this cluster has lost, select it with --only, or with --start and --end. To "
@@ -358,6 +354,7 @@ Status Restorer::check() {
     if (!read) return read.status();
     for (size_t i = 0; i < read->size(); ++i) summaries_[archive_.files[i].name] = (*read)[i];
   }
+  origin_ = options_.source->origin();
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
   floor_ = kv::revision_floor(highest, now_ms());
@@ -415,17 +412,6 @@ Status Restorer::create_listed_groups(std::string list_json) {
     if (*kind != GroupKind::kNative) return refusal.why;
   }
   return Status::ok();
-}
-
-Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
-  const auto count = ask_key_count(client_, keyspace, keys.start, keys.end);
-  if (!count) return count.status().code() == StatusCode::kNotFound ? Status::ok() : count.status();
-  if (*count == 0) return Status::ok();
-  return {StatusCode::kConflict,
-          keyspace + "/kv already has keys where the backup would go (" + std::to_string(*count) +
-              "). To keep them and add those of the backup, including keys that were deleted "
-              "since, add " +
-              (journal_.latest_of(source_) != nullptr ? "--again" : "--continue")};
 }
 
 Result<client::Response> Restorer::send(std::string target, std::string body, std::string method) {

@@ -1,6 +1,6 @@
 #pragma once
-// Brings a backup into a new cluster, or some of its groups and ranges into any cluster. What gets
-// the keys must still be empty.
+// Brings a backup into a new cluster, or some of its groups and ranges into any cluster. Without
+// further permissions, what gets the keys must still be empty.
 
 #include <atomic>
 #include <cstdint>
@@ -13,12 +13,15 @@
 #include <utility>
 #include <vector>
 
+#include "backup/access.h"
 #include "backup/archive.h"
 #include "backup/clients.h"
 #include "backup/load_pipeline.h"
 #include "backup/placer.h"
 #include "backup/progress.h"
+#include "backup/relation.h"
 #include "backup/restore_journal.h"
+#include "backup/restore_permissions.h"
 #include "backup/retrying_client.h"
 #include "backup/source.h"
 #include "backup/source_check.h"
@@ -45,12 +48,17 @@ class Restorer {
   struct Options {
     Source* source = nullptr;        ///< Outlives the Restorer.
     size_t parallel = 0;             ///< Pieces in flight. 0 chooses by the number of nodes.
-    bool goes_on = false;            ///< Resumes an unfinished restore. Groups need not be empty.
+    bool goes_on = false;            ///< Resumes this restore, or does nothing if it has finished.
     bool repeats = false;            ///< Runs even if the same restore has ended before.
     bool accepts_abandoned = false;  ///< An abandoned restore counts as finished.
     bool accepts_partial = false;    ///< Groups and ranges that the backup lacks stay empty.
-    bool is_checked = false;         ///< The caller has run check_source().
-    bool is_dry = false;             ///< Makes all checks, and changes nothing.
+    bool accepts_older_access = false;  ///< See Source::read_later_registries().
+    RestorePermissions permissions;
+    /// The caller has founded the cluster and keeps its keys closed, so nobody can read them to
+    /// check that it is empty.
+    bool is_target_new = false;
+    bool is_checked = false;  ///< The caller has run check_source().
+    bool is_dry = false;      ///< Makes all checks, and changes nothing.
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;
@@ -66,10 +74,10 @@ class Restorer {
   /// `clients` outlives it, and its stop() ends a run with kCancelled.
   Restorer(Clients& clients, Options options);
 
-  /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
-  /// already, or is the one that was saved and gets all of the backup, or the backup is partial,
-  /// or this run contradicts the cluster's record of restores. kUnavailable names the nodes that
-  /// the restore needs if they are down. kNotFound: the backup lacks the chosen part.
+  /// Changes nothing before backup and cluster have been checked. kConflict: a permission is
+  /// missing, or the cluster is the one that was saved and gets all of the backup, or the backup is
+  /// partial, or this run contradicts the cluster's record of restores. kUnavailable names the
+  /// nodes that the restore needs if they are down. kNotFound: the backup lacks the chosen part.
   Status run();
 
   /// The snapshot of a single store or of an etcd, and the new group that gets it.
@@ -80,10 +88,15 @@ class Restorer {
     std::string settings_json;  ///< An object with the settings that replace those of the file.
     StoreSnapshotOptions reading;
   };
-  /// Of the options it only uses `goes_on`, `progress` and `warn`. kConflict: the group exists.
+  /// Of the options it only uses `goes_on`, `accepts_partial`, `progress` and `warn`. kConflict:
+  /// the group exists, and was not restored from this file.
   Status run(const StoreFile& file);
 
  private:
+  using PresentUsers = std::map<std::string, PresentUser>;
+
+  /// Valid once the journal has been read.
+  bool is_resumed() const { return journal_.unfinished() != nullptr; }
   bool is_part() const { return !options_.only_groups.empty() || options_.only_keys; }
   Status check();
   /// Reduces the archive to the chosen files and checks them.
@@ -92,10 +105,9 @@ class Restorer {
   Status summarize(std::vector<ArchiveFile> files);
   /// Counts the chosen keys of the rows that it gets.
   RowObserver key_counter();
-  /// Refuses to take the empty range that a recovery has left for the keys that were lost.
+  /// Refuses a span without keys, such as the empty range that a recovery has left.
   Status check_has_keys(const registry::RegistryView& former);
   void warn_of_expired_keys() const;
-  Status check_all_empty(const registry::RegistryView& former);
   /// Reads the recorded restores. A partial restore waits while another one makes progress.
   Status await_turn();
   /// Checks the cluster and records this run. False if there is nothing left to do.
@@ -112,7 +124,6 @@ class Restorer {
   Status prepare_ranges(const registry::RegistryView& former);
   Status await_balance();
   Status pause_placement(bool paused);
-  Status check_empty(const std::string& keyspace, const Span& keys = {});
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
@@ -120,11 +131,26 @@ class Restorer {
   /// Makes the groups close the keys of this restore. It may raise floor_.
   Status close_groups(const registry::RegistryView& former);
   Status set_rules(const std::vector<placement::Rule>& rules);
-  Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
-  Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   /// Lets merges remove the boundaries that were automatic in the saved cluster.
   void release_boundaries(const registry::RegistryView& former);
+  // -- restore_target.cc
+  /// Refuses to begin without the permissions that the state of the cluster calls for.
+  Status check_target();
+  /// Says which of the chosen groups or spans has keys. Empty if none has.
+  Result<std::string> find_keys_of_part();
+  // -- restore_users.cc
+  bool restores_users() const;
+  /// Decides which access comes back, and narrows the client CAs of stores_ accordingly.
+  Status plan_access(const registry::RegistryView& former);
+  /// Fills revocations_. Refuses if a node of the cluster uses a revoked key.
+  Status plan_revocations();
+  void announce_access();
+  Status restore_revocations();
+  /// Without their tokens.
+  Result<PresentUsers> ask_users();
+  Status restore_users();
+  Status change_user(const std::string& name, const UserChange& change);
   // -- restore_keys.cc
   void connect_to_nodes();
   /// Sends a piece without rows to each group of this restore.
@@ -138,6 +164,8 @@ class Restorer {
   /// False if an interrupted restoration has completed the store; an error if the group is in use.
   /// `rows` are those for the store, or null if the backup lacks them.
   Result<bool> needs_restoration(GroupId store, const RowSource& rows);
+  /// Refuses a store that cannot be restored as it was, unless a partial result is accepted.
+  Status check_whole(GroupId store, const registry::StoreRecord& record) const;
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
   Result<client::Response> send(std::string target, std::string body, std::string method);
@@ -159,6 +187,11 @@ class Restorer {
   std::map<std::string, StateSummary> summaries_;  ///< By the name of a file.
   std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
+  BackupOrigin origin_;
+  ClusterHistory history_;
+  Access saved_access_;
+  Access access_;  ///< What is left of saved_access_ after the later withdrawals.
+  std::vector<registry::Revocation> revocations_;  ///< Those that the cluster still lacks.
   kv::Revision floor_;
   uint64_t began_ms_ = 0;  ///< By the cluster's clock.
   std::atomic<bool> has_chosen_keys_ = false;

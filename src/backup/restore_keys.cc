@@ -89,11 +89,13 @@ RowObserver Restorer::key_counter() {
 
 void Restorer::warn_of_expired_keys() const {
   if (expired_keys_ == 0) return;
+  // Only a full restore makes the cluster related to the backup.
+  const bool stays_unrelated = is_part() && !check_related("", origin_, history_);
   options_.warn("warning: " + std::to_string(expired_keys_) +
                 " keys of the backup have expired since it was saved, so the restore does not "
                 "bring them back. To get those of the sharded keyspace, run this afterwards, with "
                 "the same endpoints and credentials: " +
-                options_.revival_command);
+                options_.revival_command + (stays_unrelated ? " --other-cluster" : ""));
 }
 
 RowSource Restorer::rows_of(const ArchiveFile& file) {

@@ -86,7 +86,7 @@ RestoreObstacle check_group(GroupId id, uint64_t port, const ClusterSurvey& clus
     return {{StatusCode::kConflict,
              "store " + to_string(id) + " needs port " + std::to_string(port) + ", which " + owner +
                  " uses. Restore its file with multiraftctl group restore --etcd-port, and "
-                 "anything else with --continue"}};
+                 "anything else with --merge --other-cluster"}};
   }
   const auto deletion = cluster.deletions.find(id);
   if (deletion == cluster.deletions.end()) return {};

@@ -10,6 +10,8 @@
 #include "backup/restore.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
+#include "kv/stored_value.h"
+#include "mvcc/rows.h"
 
 namespace multiraft::backup {
 namespace {
@@ -62,11 +64,8 @@ RecordSink digesting_sink(RowDigest& digest, uint64_t rows_max) {
   };
 }
 
-/// The rows of two backups do not make a valid store. Rows are loaded in order, so a closed store
-/// must hold the first rows of the file. A null `rows` stands for a file without rows.
-Status check_loaded_rows(client::Client& client, GroupId store, const RowSource& rows) {
-  RowDigest loaded;
-  StateReader store_reader(digesting_sink(loaded, UINT64_MAX));
+Status read_store(client::Client& client, GroupId store, RecordSink sink) {
+  StateReader store_reader(std::move(sink));
   Status received;
   const std::string target = "/v1/groups/" + to_string(store) + "/backup?forward=1";
   const auto response = client.call({"GET", target, {}, {}, {}}, [&](std::string_view bytes) {
@@ -76,8 +75,14 @@ Status check_loaded_rows(client::Client& client, GroupId store, const RowSource&
   if (!response) return response.status();
   if (response->status != 200) return problem_of(*response);
   if (!received) return received;
-  MR_RETURN_IF_ERROR(store_reader.finish());
+  return store_reader.finish();
+}
 
+/// The rows of two backups do not make a valid store. Rows are loaded in order, so a closed store
+/// must hold the first rows of the file. A null `rows` stands for a file without rows.
+Status check_loaded_rows(client::Client& client, GroupId store, const RowSource& rows) {
+  RowDigest loaded;
+  MR_RETURN_IF_ERROR(read_store(client, store, digesting_sink(loaded, UINT64_MAX)));
   RowDigest saved;
   if (rows) MR_RETURN_IF_ERROR(rows(digesting_sink(saved, loaded.rows)));
   if (saved.rows == loaded.rows && saved.checksum == loaded.checksum) return Status::ok();
@@ -85,6 +90,53 @@ Status check_loaded_rows(client::Client& client, GroupId store, const RowSource&
       StatusCode::kConflict,
       "store " + to_string(store) +
           " holds a part of another backup. Continue with that backup, or delete the store first"};
+}
+
+/// Passes on the rows of a store's history, oldest first.
+RecordSink history_sink(std::function<void(const mvcc::Version&, std::string_view row)> visit) {
+  return [visit = std::move(visit)](const kv::Record& record) {
+    const bool is_history = record.key.starts_with(static_cast<char>(mvcc::Table::kHistory));
+    if (record.space != kv::Space::kData || !is_history) return Status::ok();
+    const std::optional<mvcc::Position> position = mvcc::position_of(record.key);
+    const std::optional<kv::StoredValue> stored = kv::decode_stored(record.stored);
+    if (!position || !stored) return Status::ok();
+    if (const auto version = mvcc::decode_version(*position, stored->value)) {
+      visit(*version, stored->value);
+    }
+    return Status::ok();
+  };
+}
+
+/// Nothing records from which file a store was restored, but its history shows it: it has the last
+/// value that was written before the file was saved, and its revision has jumped after that of the
+/// file. The proof is gone once that value has been replaced and compacted.
+Result<bool> is_restored_from(client::Client& client, GroupId store, const RowSource& rows) {
+  int64_t last_revision = 0;
+  mvcc::Position last_put{};
+  std::string last_row;
+  MR_RETURN_IF_ERROR(rows(history_sink([&](const mvcc::Version& version, std::string_view row) {
+    last_revision = version.head.position.revision;
+    if (!version.head.exists()) return;
+    last_put = version.head.position;
+    last_row = row;
+  })));
+  bool has_last_put = false;
+  bool has_history = false;
+  bool has_continued = false;
+  const RecordSink compare = history_sink([&](const mvcc::Version& version, std::string_view row) {
+    has_history = true;
+    has_last_put |= version.head.position == last_put && row == last_row;
+    has_continued |= version.head.position.revision == last_revision + 1;
+  });
+  MR_RETURN_IF_ERROR(read_store(client, store, compare));
+  return last_row.empty() ? !has_history : has_last_put && !has_continued;
+}
+
+Status incomplete_store(const std::string& name) {
+  return {StatusCode::kConflict,
+          name +
+              " was saved during its own restore, so keys may be missing. Restore the original "
+              "file instead, or add --partial"};
 }
 
 /// A store that was created again or recovered during the load may lack rows that it acknowledged.
@@ -124,9 +176,7 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
     if (!store) continue;
     stores_[file.group] = store->settings;
     rows[file.group] = rows_of(file);
-    if (store->restoring) {
-      options_.warn("store " + to_string(file.group) + " was saved during its own restore");
-    }
+    MR_RETURN_IF_ERROR(check_whole(file.group, *store));
   }
   for (const GroupId group : archive_.missing) {
     const registry::StoreRecord* store = former.store(group);
@@ -136,10 +186,6 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
   }
   std::vector<GroupId> skipped;
   for (const auto& [group, settings] : stores_) {
-    if (settings.port == 0) {
-      options_.warn("store " + to_string(group) +
-                    " has no port: restore its file with multiraftctl group restore --etcd-port");
-    }
     const Result<bool> is_needed =
         settings.port == 0 ? false : needs_restoration(group, rows[group]);
     if (!is_needed) return is_needed.status();
@@ -153,17 +199,33 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
   return Status::ok();
 }
 
+Status Restorer::check_whole(GroupId store, const registry::StoreRecord& record) const {
+  const std::string name = "store " + to_string(store);
+  const bool accepts_partial = options_.accepts_partial || is_resumed();
+  if (record.restoring && !accepts_partial) return incomplete_store(name);
+  if (record.restoring) options_.warn(name + " was saved during its own restore");
+  if (record.settings.port != 0) return Status::ok();
+  const std::string advice =
+      name + " has no port: restore its file with multiraftctl group restore --etcd-port";
+  if (is_part() && !is_resumed()) return {StatusCode::kConflict, advice};
+  if (!accepts_partial) return {StatusCode::kConflict, advice + ", and the rest with --partial"};
+  options_.warn(advice);
+  return Status::ok();
+}
+
 Result<bool> Restorer::needs_restoration(GroupId store, const RowSource& rows) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
   if (options_.goes_on && *kind == GroupKind::kRestoringStore) {
     // The first run of a recorded restore has checked the store.
-    if (journal_.unfinished() != nullptr) return true;
+    if (is_resumed()) return true;
     MR_RETURN_IF_ERROR(check_loaded_rows(client_, store, rows));
     return true;
   }
-  if (options_.goes_on && *kind != GroupKind::kNative) {
+  // Rows cannot be merged into a store, so a restore that is asked for just that is refused.
+  if (*kind == GroupKind::kOpenStore &&
+      (is_resumed() || (options_.permissions.merges && !is_part()))) {
     options_.warn("store " + to_string(store) +
                   " is in use, so nothing is loaded into it. To replace it, delete it first");
     return false;
@@ -189,7 +251,15 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
 }
 
 Status Restorer::open_store(GroupId store) {
-  if (!stores_.at(store).client_ca.empty() && lacks_client_ca(client_, store)) {
+  const std::string& client_ca = stores_.at(store).client_ca;
+  // An earlier run may have created the store with a CA that was withdrawn since.
+  if (is_resumed() && client_ca != saved_access_.client_cas.at(store) &&
+      !lacks_client_ca(client_, store)) {
+    const boost::json::object change{{"etcd", boost::json::object{{"client_ca", client_ca}}}};
+    MR_RETURN_IF_ERROR(
+        call("/v1/groups/" + to_string(store), boost::json::serialize(change), "PATCH"));
+  }
+  if (!client_ca.empty() && lacks_client_ca(client_, store)) {
     options_.warn("store " + to_string(store) +
                   " was restored without its client_ca, which must not contain a CA of this "
                   "cluster's nodes or users. It admits nobody until you run multiraftctl group "
@@ -205,7 +275,19 @@ Status Restorer::run(const StoreFile& file) {
   if (!snapshot) return snapshot.status();
   floor_ = kv::revision_floor(snapshot->revision, now_ms());
   // A user who has mistyped the endpoint should not have to wait.
-  MR_RETURN_IF_ERROR(ask_cluster(*direct_client_).status());
+  const Result<GroupKind> kind = ask_group_kind(*direct_client_, file.group);
+  if (!kind) return kind.status();
+  if (options_.goes_on && *kind == GroupKind::kOpenStore) {
+    const Result<bool> has_finished = is_restored_from(client_, file.group, snapshot->rows);
+    if (!has_finished) return has_finished.status();
+    if (*has_finished) {
+      options_.warn("this restore has already finished, so nothing is loaded");
+      return Status::ok();
+    }
+  }
+  if (snapshot->is_incomplete && !options_.accepts_partial && *kind == GroupKind::kMissing) {
+    return incomplete_store("the store in " + file.path);
+  }
   const Result<bool> is_needed = needs_restoration(file.group, snapshot->rows);
   if (!is_needed || !*is_needed) return is_needed.status();
 

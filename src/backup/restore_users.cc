@@ -1,22 +1,31 @@
 // The part of Restorer that brings back users, the hashes of their tokens, and revocations.
 
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_join.h>
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <set>
+#include <utility>
 
 #include "backup/answers.h"
 #include "backup/restore.h"
 #include "base/base64.h"
 #include "base/returned_rights.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
 
-std::string user_body(const auth::User& user) {
+/// A message names no more than so many users or credentials.
+constexpr size_t kNamedItemsMax = 20;
+
+std::string user_body(const std::vector<auth::Grant>& given) {
   boost::json::array grants;
-  for (const auth::Grant& grant : user.grants) {
+  for (const auth::Grant& grant : given) {
     boost::json::object object{{"role", std::string(auth::name_of(grant.role))}};
     if (auth::is_for_keys(grant.role)) {
       object["group"] = auth::group_text(grant);
@@ -45,48 +54,219 @@ bool is_secure(RetryingClient& cluster) {
          response->body.find("\"security\":\"off\"") == std::string::npos;
 }
 
-}  // namespace
+/// The response must be an object with the list `name`.
+Result<boost::json::value> ask_for_list(client::Client& cluster, std::string path,
+                                        const std::string& name) {
+  const auto response = cluster.call({"GET", std::move(path), {}, {}, {}});
+  if (!response) return response.status();
+  if (response->status != 200) return problem_of(*response);
+  boost::json::value document = responses::parse_json(response->body);
+  if (responses::find_field(document, name) != nullptr) return document;
+  return Status(StatusCode::kInternal, "the response is not a list of " + name);
+}
 
-Status Restorer::restore_revocations(const registry::RegistryView& former) {
-  if (is_part()) {
-    if (stores_.empty() || !is_secure(client_)) return Status::ok();
-    options_.warn(
-        "a restored store has the client_ca of the backup, and a partial restore does not include "
-        "revocations. Check both with multiraftctl group show and security revocations");
-    return Status::ok();
-  }
-  for (const auto* list : {&former.keys()->revoked, &former.keys()->pending}) {
-    for (const registry::Revocation& each : *list) {
-      const auto response =
-          client_.call({"PUT",
-                        "/v1/auth/revocations/" + each.fingerprint,
-                        {},
-                        boost::json::serialize(boost::json::object{{"note", each.note}}),
-                        "application/json"});
-      if (!response) return response.status();
-      if (response->status / 100 == 2) continue;
-      if (response->status != 409) return problem_of(*response);
-      // For example, a node of the new cluster uses this key. That must not cost the data.
-      options_.warn("the key " + each.fingerprint +
-                    " is no longer revoked: " + problem_of(*response).message());
-    }
-  }
-  if (!former.users()->users().empty() || is_secure(client_)) {
-    options_.warn(returned_rights_warning("after the backup was taken"));
+/// An unknown role counts as the highest, so that its user is taken for the cluster's own.
+auth::Grant listed_grant(const boost::json::value& item) {
+  auth::Grant grant{
+      auth::role_named(responses::text_in(item, "role")).value_or(auth::Role::kAdmin)};
+  if (!auth::is_for_keys(grant.role)) return grant;
+  const std::string group = responses::text_in(item, "group");
+  grant.scope = absl::SimpleAtoi(group, &grant.group.value) ? auth::Scope::kGroup
+                : group == "sharded"                        ? auth::Scope::kSharded
+                                                            : auth::Scope::kAll;
+  grant.prefix = responses::bytes_in(item, "prefix");
+  return grant;
+}
+
+Status ask_token_ids(client::Client& cluster, const std::string& user, std::set<uint64_t>& ids) {
+  const auto listed = ask_for_list(cluster, "/v1/auth/users/" + user + "/tokens", "tokens");
+  if (!listed) return listed.status();
+  for (const boost::json::value& token : responses::list_in(*listed, "tokens")) {
+    ids.insert(auth::parse_id(responses::text_in(token, "id")).value_or(0));
   }
   return Status::ok();
 }
 
-Status Restorer::set_users(const auth::UserTable& users) {
-  for (const auto& user : users.users()) {
-    options_.progress("restoring the user " + user->name);
-    const std::string path = "/v1/auth/users/" + user->name;
-    MR_RETURN_IF_ERROR(call(path, user_body(*user), "PUT"));
-    for (const auth::Token& token : user->tokens) {
-      if (token.has_expired(now_ms())) continue;
-      const std::string id = auth::id_text(auth::id_of(token.hash));
-      MR_RETURN_IF_ERROR(call(path + "/tokens/" + id, token_body(token), "PUT"));
+std::string join_some(std::vector<std::string> items) {
+  const size_t count = items.size();
+  if (count > kNamedItemsMax) {
+    items.resize(kNamedItemsMax);
+    items.push_back("and " + std::to_string(count - kNamedItemsMax) + " more");
+  }
+  return absl::StrJoin(items, ", ");
+}
+
+bool has_client_ca(const Access& access) {
+  return std::ranges::any_of(access.client_cas,
+                             [](const auto& store) { return !store.second.empty(); });
+}
+
+}  // namespace
+
+bool Restorer::restores_users() const {
+  return !is_part() && !has_received_users(journal_.restores(), source_.cluster);
+}
+
+Status Restorer::plan_access(const registry::RegistryView& former) {
+  if (options_.permissions.adds_users && !restores_users() && !is_resumed()) {
+    return {
+        StatusCode::kConflict,
+        std::string(is_part() ? "a partial restore has no users"
+                              : "an earlier restore has brought the users of that cluster, and "
+                                "bringing them again would undo what was withdrawn here since") +
+            ". Leave out --add-users, and create any missing user with multiraftctl user set"};
+  }
+  saved_access_ = access_of(former);
+  if (!restores_users()) saved_access_.users.clear();
+  // A store gets the settings in its own file, which may be older than the registry.
+  saved_access_.client_cas.clear();
+  for (const auto& [store, settings] : stores_)
+    saved_access_.client_cas[store] = settings.client_ca;
+  access_ = saved_access_;
+  if (!is_part() || has_client_ca(access_)) {
+    const auto later = options_.source->read_later_registries(options_.accepts_older_access);
+    if (!later) return later.status();
+    for (const registry::RegistryView& view : *later) {
+      access_ = without_withdrawn(access_, access_of(view));
     }
+  }
+  for (auto& [store, settings] : stores_) settings.client_ca = access_.client_cas.at(store);
+  // A part needs revocations only for the clients of its stores, and the saved cluster has its own.
+  if (is_part() &&
+      (!has_client_ca(access_) || relation_of(origin_, history_) == Relation::kSameHistory)) {
+    access_.revoked.clear();
+    access_.pending.clear();
+  }
+  return Status::ok();
+}
+
+Status Restorer::plan_revocations() {
+  revocations_.clear();
+  if (access_.revoked.empty() && access_.pending.empty()) return Status::ok();
+  const auto listed = ask_for_list(client_, "/v1/auth/revocations", "revocations");
+  if (!listed) return listed.status();
+  std::set<std::string> present;
+  for (const boost::json::value& each : responses::list_in(*listed, "revocations")) {
+    present.insert(responses::text_in(each, "fingerprint"));
+  }
+  for (const boost::json::value& node : responses::list_in(*listed, "nodes")) {
+    const std::string key = responses::text_in(node, "fingerprint");
+    if (std::ranges::count(access_.revoked, key, &registry::Revocation::fingerprint) > 0) {
+      return {StatusCode::kConflict,
+              "node " + std::to_string(responses::number_in(node, "id").value_or(0)) +
+                  " uses the key " + key +
+                  ", which the saved cluster has revoked. Nothing was changed. Give the node a new "
+                  "key and certificate, and run the command again"};
+    }
+    // The saved cluster would have dropped a pending key too, had it known that a member uses it.
+    present.insert(key);
+  }
+  for (const auto* list : {&access_.revoked, &access_.pending}) {
+    for (const registry::Revocation& each : *list) {
+      if (!present.contains(each.fingerprint)) revocations_.push_back(each);
+    }
+  }
+  return Status::ok();
+}
+
+void Restorer::announce_access() {
+  if (!is_part() && !restores_users()) {
+    options_.warn(
+        "users and tokens stay as they are, because an earlier restore has brought those of that "
+        "cluster");
+  }
+  if (is_part() && !revocations_.empty()) {
+    options_.warn("the revoked certificates of the backup (" + std::to_string(revocations_.size()) +
+                  ") are revoked here too, so that the restored stores refuse them");
+  }
+  std::vector<std::string> withdrawn = list_withdrawn(saved_access_, access_, now_ms());
+  if (!withdrawn.empty()) {
+    options_.warn("this access was withdrawn after the restored state, and does not come back: " +
+                  join_some(std::move(withdrawn)));
+  }
+  if (!access_.users.empty() || has_client_ca(access_) || (!is_part() && is_secure(client_))) {
+    options_.warn(
+        "the backup cannot know what happened after its newest copy of the users, which backup "
+        "inspect shows. So " +
+        returned_rights_warning("since then"));
+  }
+}
+
+Status Restorer::restore_revocations() {
+  for (const registry::Revocation& each : revocations_) {
+    const Status revoked =
+        call("/v1/auth/revocations/" + each.fingerprint,
+             boost::json::serialize(boost::json::object{{"note", each.note}}), "PUT");
+    if (!revoked) {
+      return {revoked.code(),
+              "cannot revoke the key " + each.fingerprint + " again: " + revoked.message()};
+    }
+  }
+  return Status::ok();
+}
+
+Result<Restorer::PresentUsers> Restorer::ask_users() {
+  const auto listed = ask_for_list(client_, "/v1/auth/users", "users");
+  if (!listed) return listed.status();
+  PresentUsers users;
+  for (const boost::json::value& item : responses::list_in(*listed, "users")) {
+    PresentUser& user = users[responses::text_in(item, "name")];
+    for (const boost::json::value& grant : responses::list_in(item, "grants")) {
+      user.grants.push_back(listed_grant(grant));
+    }
+  }
+  return users;
+}
+
+/// The record counts the users as the rows of one more file. It counts those of the saved registry,
+/// because only these are the same in each run.
+Status Restorer::restore_users() {
+  if (saved_access_.users.empty()) return Status::ok();
+  Result<PresentUsers> users = ask_users();
+  if (!users) return users.status();
+  std::vector<std::string> foreign;
+  for (registry::RestorePosition next{file_numbers_.size(), 0};
+       const auth::User& saved : saved_access_.users) {
+    options_.progress("restoring the user " + saved.name);
+    const auto found = users->find(saved.name);
+    PresentUser* const present = found == users->end() ? nullptr : &found->second;
+    if (present != nullptr) {
+      MR_RETURN_IF_ERROR(ask_token_ids(client_, saved.name, present->token_ids));
+    }
+    const UserProgress progress = resumed_at_.file < next.file ? UserProgress::kNotReached
+                                  : resumed_at_ <= next        ? UserProgress::kMaybeBegun
+                                                               : UserProgress::kDone;
+    const UserChange change = plan_user(saved, access_.user(saved.name), present, progress);
+    if (change.is_foreign) foreign.push_back(saved.name);
+    MR_RETURN_IF_ERROR(change_user(saved.name, change));
+    ++next.row;
+    MR_RETURN_IF_ERROR(journal_.advance(next));
+  }
+  if (!foreign.empty()) {
+    options_.warn(
+        "these users exist here, so they keep their grants, and get their saved tokens only if "
+        "those gain no rights: " +
+        join_some(std::move(foreign)));
+  }
+  return Status::ok();
+}
+
+Status Restorer::change_user(const std::string& name, const UserChange& change) {
+  const std::string path = "/v1/auth/users/" + name;
+  // A retry of a deletion finds nothing.
+  const auto remove = [this](const std::string& target) {
+    const Status removed = call(target, "", "DELETE");
+    return removed.code() == StatusCode::kNotFound ? Status::ok() : removed;
+  };
+  if (change.deletes) return remove(path);
+  for (const uint64_t id : change.revoked_tokens) {
+    MR_RETURN_IF_ERROR(remove(path + "/tokens/" + auth::id_text(id)));
+  }
+  if (change.grants) MR_RETURN_IF_ERROR(call(path, user_body(*change.grants), "PUT"));
+  for (const auth::Token& token : change.added_tokens) {
+    if (token.has_expired(now_ms())) continue;
+    const std::string id = auth::id_text(auth::id_of(token.hash));
+    MR_RETURN_IF_ERROR(call(path + "/tokens/" + id, token_body(token), "PUT"));
   }
   return Status::ok();
 }

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "backup/failure.h"
 #include "base/backoff.h"
 #include "base/mutex.h"
 
@@ -10,7 +11,10 @@ namespace multiraft::backup {
 namespace {
 
 bool may_pass(const Result<client::Response>& answer) {
-  if (answer) return answer->status == 429 || (answer->status >= 502 && answer->status <= 504);
+  if (answer) {
+    const int status = answer->status;
+    return status == 429 || (status >= 502 && status <= 504 && !is_too_old(answer));
+  }
   const StatusCode code = answer.status().code();
   return code == StatusCode::kUnavailable || code == StatusCode::kUnknownOutcome;
 }

@@ -11,6 +11,7 @@
 #include "backup/cut_renewer.h"
 #include "backup/range_saver.h"
 #include "backup/workers.h"
+#include "base/cluster_version.h"
 #include "registry/types.h"
 #include "registry/view.h"
 
@@ -70,6 +71,11 @@ Result<Archive> Saver::run() {
   archive_.files.push_back(registry_reader.as_file(registry_name));
   const registry::RegistryView& registry = registry_reader.registry();
   archive_.cluster = registry.cluster();
+  // An uncompressed backup is meant for older releases, which refuse a list with an epoch.
+  const bool needs_epoch = options_.is_packed || registry.epoch().text() != kFirstEpoch;
+  if (needs_epoch && has_feature(registry.cluster_version(), Feature::kEpochs)) {
+    archive_.epoch = registry.epoch().text();
+  }
   MR_RETURN_IF_ERROR(save_groups(registry));
   if (options_.saves_ranges && registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_keyspace());
   MR_RETURN_IF_ERROR(clients_.check_running());
@@ -141,6 +147,8 @@ Status Saver::save_keyspace() {
       if (options_.needs_first_snapshot) return status_of(*failure);
       if (is_too_old(*failure)) return save_from_cut();
       const Status why = status_of(*failure);
+      // A fence ends soon, so it is no reason to settle for a partial backup.
+      if (has_code(*failure, "fenced")) return why;
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
     }
     Status saved = save_ranges(snapshot.parameter());
@@ -183,7 +191,15 @@ Status Saver::save_one_by_one(const Status& why) {
     return {why.code(), why.message() + std::string(kPartialAdvice)};
   }
   progress_("the ranges are saved one by one, so a transaction may be saved in part");
-  return save_ranges("");
+  const size_t first = archive_.files.size();
+  MR_RETURN_IF_ERROR(save_ranges(""));
+  if (archive_.files.size() - first < 2) return Status::ok();
+  // The ranges are from different instants, so each may lack a transaction that another one has.
+  archive_.undecided.clear();
+  for (size_t i = first; i < archive_.files.size(); ++i) {
+    archive_.undecided.push_back(archive_.files[i].group);
+  }
+  return Status::ok();
 }
 
 Status Saver::save_cut(const std::vector<KeptRange>& ranges) {

@@ -38,6 +38,15 @@ class SavedBackup final : public Source {
 
 }  // namespace
 
+BackupOrigin Source::origin() const {
+  const Archive& saved = archive();
+  return {saved.cluster, saved.epoch.empty() ? kFirstEpoch : saved.epoch, saved.taken_ms};
+}
+
+Result<std::vector<registry::RegistryView>> Source::read_later_registries(bool /*accepts_older*/) {
+  return std::vector<registry::RegistryView>();
+}
+
 Result<std::unique_ptr<Source>> open_archive(storage::Storage& storage) {
   Result<Archive> archive = read_archive(storage);
   if (!archive) return archive.status();

@@ -3,8 +3,10 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "backup/archive.h"
+#include "backup/relation.h"
 #include "backup/state_reader.h"
 #include "registry/view.h"
 #include "storage/storage.h"
@@ -24,6 +26,11 @@ class Source {
   /// file and row, so it must be resumed with the same edition.
   virtual uint64_t edition() const { return 0; }
   virtual Result<registry::RegistryView> read_registry() = 0;
+  /// The cluster and the epoch that this state is from.
+  BackupOrigin origin() const;
+  /// The newest registries that the backup has besides this state, which tell what access was
+  /// withdrawn since. Fails if one is damaged, unless the caller `accepts_older` ones.
+  virtual Result<std::vector<registry::RegistryView>> read_later_registries(bool accepts_older);
   /// Reads and checks a file of archive(), and passes its rows to `sink`, which may be null. Each
   /// call gives the same rows in the same order. An error of `sink` is returned with its code.
   virtual Result<StateSummary> read(const ArchiveFile& file, const RecordSink& sink) = 0;

@@ -33,11 +33,7 @@ Result<StoreSnapshot> describe_backup(const std::string& path, const StateReader
     return read(again);
   };
   StoreSnapshot snapshot{rows, summary.revision(), summary.header.store->settings};
-  if (summary.header.store->restoring) {
-    snapshot.warning =
-        "the store was saved during its own restore, so keys may be missing; restore the original "
-        "file instead if you still have it";
-  }
+  snapshot.is_incomplete = summary.header.store->restoring;
   return snapshot;
 }
 

@@ -34,6 +34,7 @@ struct StoreSnapshot {
   uint64_t quota_bytes_min = 0;
   std::string warning = {};                  ///< What cannot be restored as it was, if anything.
   bool may_rely_on_auto_compaction = false;  ///< See etcd_snapshot::Contents.
+  bool is_incomplete = false;                ///< The store was saved during its own restore.
 };
 
 /// Unpacks the file if it is compressed, recognizes its format, and checks all of it. Blocks. `env`

@@ -28,7 +28,8 @@ struct ClusterVersion {
 
 /// To add a version, add a row here and in docs/versions.md.
 inline constexpr ClusterVersion kClusterVersions[] = {
-    {1, "0.1.0 preview"}, {2, "0.1.0"}, {3, "0.2.0"}, {4, "0.3.0"}, {5, "0.4.0"}, {6, "0.5.0"},
+    {1, "0.1.0 preview"}, {2, "0.1.0"}, {3, "0.2.0"}, {4, "0.3.0"},
+    {5, "0.4.0"},         {6, "0.5.0"}, {7, "0.6.0"},
 };
 
 inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
@@ -93,6 +94,11 @@ enum class Feature : uint32_t {
   kListedSnapshots = 6,  ///< Snapshots can be listed, and end with their user.
   kBackupDetails = 6,    ///< The record of a backup says what can be restored, and has events.
   kNoInitialGroup = 6,   ///< A cluster can be created without any explicit group.
+
+  kEpochs = 7,        ///< The registry records which history of the cluster this is.
+  kWriteFences = 7,   ///< A rollback closes a span of keys to other writers.
+  kRisingLoads = 7,   ///< A load gives new ETags to keys that the cluster may have had before.
+  kBackupChecks = 7,  ///< The record of a backup has its gaps, and the results of its own checks.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

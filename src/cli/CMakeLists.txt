@@ -10,12 +10,13 @@ mr_module(cli COLD
           rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
           lock/guard_process.cc lock/lock_watch.cc lock/process_tree.cc lock/signals.cc
           rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
-          expire_command.cc
+          expire_command.cc fence_commands.cc rollback_options.cc
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
           location.cc follow_command.cc rollback_command.cc at_option.cc restore_points.cc
+          location_commands.cc
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
-          snapshot_commands.cc snapshot_use.cc
+          snapshot_commands.cc snapshot_use.cc option_rules.cc
           backup_record_commands.cc backup_status.cc
   DEPS mr_responses mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_continuous mr_security mr_env mr_env_posix CLI11::CLI11
@@ -26,5 +27,5 @@ target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
   SOURCES command_line_test.cc node_metrics_test.cc output_test.cc
-          rows/transfer_test.cc
+          option_rules_test.cc rows/transfer_test.cc
   DEPS mr_cli mr_rest_testing)

@@ -14,6 +14,9 @@ inline const OptionSpec kAtOption = {
     "at", "TIME",
     "the last restore point at or before this time, such as 2031-01-31T12:00:00Z or '10m ago'"};
 
+inline const OptionSpec kEpochOption = {
+    "epoch", "ID", "the history to use if the location has several, as backup inspect lists them"};
+
 struct ChosenTime {
   std::optional<continuous::Moment> moment{};  ///< Nothing without --at.
   uint64_t now_ms = 0;

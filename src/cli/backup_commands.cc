@@ -17,6 +17,7 @@
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
+#include "cli/rollback_options.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
 #include "cli/store_options.h"
@@ -84,16 +85,20 @@ void show(Session& session, const backup::Archive& archive, json::array files) {
   if (!missing.empty()) {
     session.complain("the backup is partial; it lacks the groups " + json::serialize(missing));
   }
-  for (const GroupId range : archive.undecided) {
+  if (!archive.undecided.empty()) {
+    const size_t others = archive.undecided.size() - 1;
     session.complain("the backup is partial; it may lack the last transactions in range " +
-                     to_string(range));
+                     to_string(archive.undecided.front()) +
+                     (others == 0 ? "" : " and " + std::to_string(others) + " more"));
   }
-  session.show_rows(columns,
-                    json::object{{"cluster", to_string(archive.cluster)},
-                                 {"taken_unix_ms", archive.taken_ms},
-                                 {"files", std::move(files)},
-                                 {"missing", std::move(missing)}},
-                    "files");
+  session.show_rows(
+      columns,
+      json::object{{"cluster", to_string(archive.cluster)},
+                   {"epoch", archive.epoch.empty() ? backup::kFirstEpoch : archive.epoch},
+                   {"taken_unix_ms", archive.taken_ms},
+                   {"files", std::move(files)},
+                   {"missing", std::move(missing)}},
+      "files");
 }
 
 void show(Session& session, const backup::Archive& archive) {
@@ -102,15 +107,7 @@ void show(Session& session, const backup::Archive& archive) {
   show(session, archive, std::move(files));
 }
 
-/// It is not refused, because scripts may have set MULTIRAFTCTL_GROUP for their other commands.
-void warn_of_group_option(Session& session, const std::string& instead) {
-  if (!session.options().group.empty()) session.complain("warning: --group is ignored: " + instead);
-}
-
 Exit run_save(Session& session, const Arguments& arguments) {
-  warn_of_group_option(session,
-                       "a backup has all groups and ranges. backup restore --only GROUP restores "
-                       "one of them, and export saves the keys of one");
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
   const Result<uint64_t> max_age = read_max_age_seconds(arguments);
@@ -167,8 +164,9 @@ Exit run_inspect(Session& session, const Arguments& arguments) {
   if (*is_continuous) return inspect_continuous(session, arguments, **location);
   const auto source = backup::open_archive(**location);
   if (!source) return explain(session, source.status());
-  if (arguments.has("at") || arguments.has("points")) {
-    return session.refuse_usage("--at and --points are only for the location of backup follow");
+  if (arguments.has("at") || arguments.has("points") || arguments.has("epoch")) {
+    return session.refuse_usage(
+        "--at, --epoch and --points are only for the location of backup follow");
   }
   show(session, (*source)->archive());
   return Exit::kOk;
@@ -180,7 +178,7 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   if (!location) return session.refuse_usage(location.status().message());
   const Result<bool> is_continuous = is_continuous_backup(session.environment(), **location);
   if (!is_continuous) return explain(session, is_continuous.status());
-  if (*is_continuous) return verify_continuous(session, **location);
+  if (*is_continuous) return verify_continuous(session, arguments, **location);
   const auto source = backup::open_archive(**location);
   if (!source) return explain(session, source.status());
   const backup::Archive& archive = (*source)->archive();
@@ -228,7 +226,13 @@ std::string read_part(const Arguments& arguments, backup::Restorer::Options& opt
 
 backup::Restorer::Options restorer_options(Session& session, const Arguments& arguments) {
   backup::Restorer::Options options;
-  options.goes_on = arguments.has("continue");
+  options.repeats = arguments.has("again");
+  options.goes_on = arguments.has("continue") || options.repeats;
+  options.accepts_partial = arguments.has("partial");
+  options.accepts_older_access = arguments.has("accept-older-access");
+  options.permissions = {.merges = arguments.has("merge"),
+                         .uses_other_cluster = arguments.has("other-cluster"),
+                         .adds_users = arguments.has("add-users")};
   options.progress = progress_of(session);
   options.warn = [&session](const std::string& text) {
     session.show_progress("");
@@ -250,10 +254,16 @@ Result<std::string> restore_plan(Session& session, continuous::PointSource& sour
   const backup::Archive& archive = source.archive();
   const std::string route = " of cluster " + to_string(archive.cluster) + " into the cluster at " +
                             session.options().client.endpoints.front();
+  const std::string merging = options.permissions.merges
+                                  ? " Keys that exist keep their values, and the others are added."
+                                  : " The target must be empty.";
   if (!options.only_keys && options.only_groups.empty()) {
     return std::to_string(archive.files.size() - 1) + " groups and ranges" + route +
-           ", which must be new. All its keys are unavailable until the restore ends. To undo a "
-           "mistake in a cluster that is in use, run backup rollback instead.";
+           ", with their placement rules and revoked certificates." + merging +
+           (options.permissions.adds_users ? " The users of the backup join those of the cluster."
+                                           : "") +
+           " All keys of the cluster are unavailable until the restore ends. To undo a mistake in "
+           "a cluster that is in use, run backup rollback instead.";
   }
   std::string parts;
   if (options.only_keys) parts = span_text(options.only_keys->start, options.only_keys->end);
@@ -268,7 +278,8 @@ Result<std::string> restore_plan(Session& session, continuous::PointSource& sour
     if (!keys) return keys.status();
     parts += span_text(keys->start, keys->end);
   }
-  return "a part" + route + ". These keys are unavailable until the restore ends: " + parts +
+  return "a part" + route + "." + merging +
+         " These keys are unavailable until the restore ends: " + parts +
          ". Watches on their groups and ranges end. backup rollback restores keys of the sharded "
          "keyspace without making them unavailable.";
 }
@@ -302,7 +313,6 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
-  if (!arguments.has("only")) warn_of_group_option(session, "choose groups with --only");
   const bool is_part = options.only_keys || !options.only_groups.empty();
   const PointRequest request{.has_keys = !is_part || options.only_keys ||
                                          std::ranges::any_of(options.only_groups, is_range_group),
@@ -316,6 +326,8 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (!plan) return explain(session, plan.status());
   if (options.is_dry) {
     session.complain("this would restore " + *plan);
+  } else if (arguments.has("yes")) {
+    session.complain("this restores " + *plan);
   } else if (!session.is_confirmed(arguments, "This restores " + *plan)) {
     return Exit::kUsage;
   }
@@ -323,11 +335,12 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (!is_continuous) return explain(session, is_continuous.status());
   options.revival_command = revival_command(arguments, *is_continuous ? archive.snapshot_ms : 0);
   options.source = point.source.get();
-  options.on_started = [&point] { point.begin_changes(); };
+  bool has_started = false;
+  options.on_started = [&] {
+    has_started = true;
+    point.begin_changes();
+  };
   options.parallel = *parallel;
-  options.accepts_partial = arguments.has("partial");
-  options.repeats = arguments.has("again");
-  options.goes_on |= options.repeats;
   backup::Clients clients = clients_of(session);
   const Status restored = backup::Restorer(clients, std::move(options)).run();
   if (!restored) return explain_remote(session, restored);
@@ -336,7 +349,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (arguments.has("dry-run")) {
     if (!is_part) show(session, archive);
     session.complain("nothing was changed. The files are intact, and the checks have passed");
-  } else if (!is_part) {
+  } else if (!is_part && has_started) {
     if (*is_continuous) report_restored(session, (*location)->describe(""));
     session.complain(
         "the restore is complete. Create your feeds again, and give the backups of this cluster a "
@@ -403,28 +416,40 @@ std::vector<Command> backup_commands() {
             {"uncompressed", "", "do not compress, so that 0.3.0 and earlier can restore it"},
             kMaxAgeOption,
             kParallelOption}),
-       run_save},
+       run_save,
+       kShowsCluster},
       follow_command(),
       expire_command(),
       {"backup inspect",
        "Lists the contents of a backup, or the times that a continuous backup can restore.",
        {kLocation},
        location_options({{"at", "TIME", "show to which times a restore with this option returns"},
+                         kEpochOption,
                          {"points", "", "list each restore point"}}),
-       run_inspect},
+       run_inspect,
+       kShowsCluster,
+       {excludes("at", {"points"})}},
       {"backup verify",
        "Reads a whole backup and reports any corruption.",
        {kLocation},
        location_options({}),
-       run_verify},
+       run_verify,
+       kShowsCluster},
       {"backup restore",
        "Restores a backup into a new cluster, or a part of it into any cluster.",
        {kLocation},
-       location_options(
+       location_options(with_rollback_options(
            {kAtOption,
+            kEpochOption,
             {"dry-run", "", "check the files and the cluster, but change nothing"},
-            {"continue", "", "resume an interrupted restore, or keep the keys that exist"},
-            {"again", "", "like --continue, even if the same restore has already ended"},
+            {"continue", "", "resume this restore if it is unfinished; succeed if it has finished"},
+            {"again", "", "run this restore even if it has finished or was abandoned before"},
+            {"merge", "", "accept a target that has keys; keep them, and add the others"},
+            {"other-cluster", "",
+             "accept an unrelated cluster's backup in a cluster that has keys"},
+            {"add-users", "", "add the users of the backup to a cluster that has keys"},
+            {"accept-older-access", "",
+             "if the newest copy of users and revocations is damaged, use an older one"},
             {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
             {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
             {"end", "KEY", "only the keys of the sharded keyspace before this key"},
@@ -434,14 +459,25 @@ std::vector<Command> backup_commands() {
             {"replace", "", "run backup rollback instead, even if keys exist"},
             {"to-prefix", "PREFIX", "with --prefix: as for backup rollback"},
             {"include-expired", "", "with --prefix or --replace: bring back expired keys too"},
-            {"yes", "", "do not ask for confirmation"}}),
-       run_restore},
+            {"yes", "", "do not ask for confirmation"}})),
+       run_restore,
+       kShowsCluster,
+       with_rollback_rules(
+           {excludes("merge", {"replace"}),
+            excludes("again", {"continue"}, "--again also resumes an unfinished restore"),
+            needs("live", {"prefix", "replace"}), needs("undo-to", {"prefix", "replace"}),
+            needs("no-undo", {"prefix", "replace"}),
+            excludes("add-users", {"prefix", "to-prefix", "replace"},
+                     "a rollback changes no users"),
+            excludes("accept-older-access", {"prefix", "to-prefix", "replace"},
+                     "a rollback changes no users")})},
       rollback_command(),
       {"backup abandon",
        "Abandons an unfinished restore, so that the keys loaded so far are served.",
        {},
        {{"yes", "", "do not ask for confirmation"}},
-       run_abandon},
+       run_abandon,
+       kUsesCluster},
       {"group restore",
        "Creates an etcd store from a file, with the settings in that file unless others are given.",
        {{"GROUP", "the number of the new group"},
@@ -451,9 +487,12 @@ std::vector<Command> backup_commands() {
        store_options({{"continue", "", "resume an interrupted restore"},
                       {"ignore-auth", "", "accept the file of an etcd with authentication enabled"},
                       {"key-file", "FILE", "the key of an encrypted backup"},
+                      {"partial", "", "accept a store that was saved during its own restore"},
                       {"skip-hash-check", "",
                        "accept a file from etcd's data directory, which has no checksum"}}),
-       run_restore_store},
+       run_restore_store,
+       kShowsCluster,
+       {needs("force", {"quota-bytes"})}},
   };
 }
 

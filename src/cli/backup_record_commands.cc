@@ -12,7 +12,10 @@
 #include "backup/retrying_client.h"
 #include "base/cluster_version.h"
 #include "base/upgrade_advice.h"
+#include "continuous/fence_client.h"
+#include "continuous/location_copies.h"
 #include "continuous/record.h"
+#include "continuous/times.h"
 #include "responses/backups.h"
 #include "responses/reader.h"
 
@@ -21,6 +24,7 @@ namespace {
 
 /// `backup verify` also runs where no cluster does, so it does not wait long for one.
 constexpr int64_t kVerifiedTimeoutMs = 5'000;
+constexpr int64_t kPointPatienceNs = 30 * env::kSecond;
 
 bool check_backup_name(Session& session, const std::string& name) {
   if (!name.empty() && !name.starts_with('.')) return true;
@@ -45,8 +49,33 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
 /// Only a follower that knows about requests reports the id of its location.
 bool takes_requests(const continuous::Record& record) { return !record.location_id.empty(); }
 
-Exit wait_for_base(Session& session, const continuous::Record& requested) {
-  for (bool is_outage_noted = false;; backup::wait_for(session.environment(), env::kSecond)) {
+/// Why the agent of this backup may not serve a request. Empty if nothing speaks against it.
+std::string obstacle_to_request(client::Client& client, const continuous::Record& record) {
+  const bool has_no_agent = continuous::has_no_agent(record);
+  // An agent that makes no progress leaves its turn vacant, but keeps reporting its error.
+  if (record.is_failing && (record.follower.empty() || !has_no_agent)) return record.last_error;
+  if (has_no_agent) {
+    return "no backup agent is running, so start it. Only if you have given up this backup, run "
+           "multiraftctl backup forget " +
+           record.name;
+  }
+  // A user who may not list the fences learns of one when the backup becomes stale.
+  continuous::FenceList list;
+  (void)continuous::list_fences(client, list, /*retries=*/false);
+  for (const continuous::Fence& fence : list.fences) {
+    if (fence.phase != continuous::Fence::Phase::kAll) continue;
+    return "write fence " + fence.id + " stops all restore points; see multiraftctl fence list";
+  }
+  return record.is_stale ? "the backup is stale" : "";
+}
+
+/// A base may take hours, and a person watches it. A script waits for a restore point before it
+/// retires a cluster, so that wait fails once an obstacle has outlasted the start of a standby.
+Exit wait_for_request(Session& session, const continuous::Record& requested, bool is_point) {
+  env::Environment& env = session.environment();
+  const std::string what = (is_point ? "a restore point of " : "a base of ") + requested.name;
+  env::MonotonicTime gives_up_at = env.clock().now() + kPointPatienceNs;
+  for (bool is_outage_noted = false;; backup::wait_for(env, 250 * env::kMillisecond)) {
     std::optional<continuous::Record> record;
     const backup::MaybeFailure failure =
         continuous::read_record(session.client(), requested.name, record);
@@ -57,20 +86,35 @@ Exit wait_for_base(Session& session, const continuous::Record& requested) {
     if (!record || record->location_id != requested.location_id) {
       return session.fail(Exit::kNotFound, "the record of " + requested.name + " was deleted");
     }
-    if (record->base_requests_served >= requested.base_requests) break;
-    // A follower reports at least every five seconds. One that was killed stays in the record.
-    const bool is_silent =
-        record->period.newest_ms != 0 && record->reported_ms + 15'000 < record->now_ms;
-    std::string cause = record->is_stale ? ": the backup is stale" : "";
-    if (record->follower.empty() || is_silent) {
-      cause = ": no backup agent is running. Start it, or run multiraftctl backup forget " +
-              requested.name;
+    if (!is_point && record->base_requests_served >= requested.base_requests) {
+      session.show_progress("");
+      return session.fail(Exit::kOk, requested.name + " has a new base");
     }
-    if (record->is_failing && !is_silent) cause = ": " + record->last_error;
-    session.show_progress("waiting for a base of " + requested.name + printable_message(cause));
+    if (is_point && record->point_requests_served >= requested.point_requests) {
+      session.show_progress("");
+      const std::string saved = requested.name + " has the restore point " +
+                                continuous::time_text(record->served_point_ms);
+      if (!record->is_failing) return session.fail(Exit::kOk, saved);
+      return session.fail(Exit::kUnhealthy,
+                          saved + " of the keys, but its agent reports an error, so groups or " +
+                              "users may be missing: " + record->last_error);
+    }
+    const std::string obstacle = obstacle_to_request(session.client(), *record);
+    if (obstacle.empty()) gives_up_at = env.clock().now() + kPointPatienceNs;
+    if (is_point && env.clock().now() >= gives_up_at) {
+      session.show_progress("");
+      return session.fail(Exit::kUnhealthy,
+                          "the latest writes are not saved in " + requested.name + ": " + obstacle);
+    }
+    session.show_progress("waiting for " + what +
+                          printable_message(obstacle.empty() ? "" : ": " + obstacle));
   }
-  session.show_progress("");
-  return session.fail(Exit::kOk, requested.name + " has a new base");
+}
+
+bool has_old_agent(Session& session, const std::string& name) {
+  const auto record = responses::from_json<responses::BackupRecord>(
+      session.peek("/v1/backups/" + client::percent_encode(name)));
+  return record.problems && std::ranges::count(*record.problems, "backup_agent_old") > 0;
 }
 
 Exit run_backup_now(Session& session, const Arguments& arguments) {
@@ -89,25 +133,38 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
     return session.fail(Exit::kUnavailable,
                         "requests for a base need cluster version 6" MR_UPGRADE_ADVICE);
   }
+  const bool is_point = arguments.has("point");
+  if (is_point && !std::ranges::all_of(records, &continuous::Record::has_checks)) {
+    return session.fail(Exit::kUnavailable,
+                        "requests for a restore point need cluster version 7" MR_UPGRADE_ADVICE);
+  }
   std::erase_if(records, [](const auto& each) { return !takes_requests(each); });
   if (records.empty()) {
     return session.fail(Exit::kPrecondition,
-                        "this needs a `backup follow` of 0.5.0 or later that has reached its "
+                        "this cluster has no continuous backup. Start `backup follow` of 0.5.0 or "
+                        "later, and wait until it has reached its "
                         "location. For a single backup, use `backup save`");
   }
+  for (const continuous::Record& record : records) {
+    if (!is_point || !has_old_agent(session, record.name)) continue;
+    return session.fail(Exit::kPrecondition,
+                        "the agent of " + record.name +
+                            " is too old for this request: restart it with this version");
+  }
+  const auto request = is_point ? continuous::request_point : continuous::request_base;
   for (continuous::Record& record : records) {
     const std::string name = record.name;
-    if (const auto failure = continuous::request_base(session.client(), name, record)) {
+    if (const auto failure = request(session.client(), name, record)) {
       return session.judge_write(*failure).exit;
     }
-    session.complain(record.follower.empty()
-                         ? "requested a base of " + name + ", but no agent is running: start it"
-                         : "requested a base of " + name +
-                               "; `backup status` shows when it is saved");
+    session.complain((is_point ? "requested a restore point of " : "requested a base of ") + name +
+                     (record.follower.empty() ? ", but no agent is running: start it"
+                                              : "; `backup status` shows when it is saved"));
   }
   if (!arguments.has("wait")) return Exit::kOk;
   for (const continuous::Record& record : records) {
-    if (const Exit exit = wait_for_base(session, record); exit != Exit::kOk) return exit;
+    const Exit exit = wait_for_request(session, record, is_point);
+    if (exit != Exit::kOk) return exit;
   }
   return Exit::kOk;
 }
@@ -151,7 +208,9 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
   }
   // Only followers have feeds. A feed with any other name belongs to an application.
   const bool has_feed = name.starts_with("backup-");
-  std::string plan = "This deletes the record of the backup " + name +
+  std::string plan = "This deletes the record of the backup " + name + " in the cluster at " +
+                     session.options().client.endpoints.front() +
+                     (earlier.cluster_epoch ? " (epoch " + *earlier.cluster_epoch + ")" : "") +
                      ", so that health no longer checks its age. Its files are kept.";
   if (has_feed) {
     plan += " It also deletes the feed of that name, with the changes that are not saved yet.";
@@ -242,27 +301,33 @@ std::vector<Command> backup_record_commands() {
        "Shows what each backup can restore, and the progress of this cluster's restores.",
        {},
        {},
-       run_backup_status},
+       run_backup_status,
+       kShowsCluster},
       {"backup list",
        "Lists the backups that the cluster knows of, with the age of their restore points.",
        {},
        {},
-       run_backup_list},
+       run_backup_list,
+       kShowsCluster},
       {"backup now",
-       "Asks the agents of continuous backups to save a new base.",
+       "Asks the agents of continuous backups to save a new base, or a restore point.",
        {{"NAME", "only this backup, as backup list names it", false}},
-       {{"wait", "", "wait until the base is saved"}},
-       run_backup_now},
+       {{"point", "", "save a restore point with all writes so far, instead of a base"},
+        {"wait", "", "wait until it is saved"}},
+       run_backup_now,
+       kUsesCluster},
       {"backup accept-loss",
        "Makes health stop reporting the restore points that a backup has lost so far.",
        {{"NAME", "the name that backup list shows"}},
        {},
-       run_accept_loss},
+       run_accept_loss,
+       kUsesCluster},
       {"backup forget",
        "Deletes the cluster's record of a backup and its agent's feed, but no files.",
        {{"NAME", "the name that backup list shows"}},
        {{"yes", "", "do not ask for confirmation"}},
-       run_backup_forget},
+       run_backup_forget,
+       kUsesCluster},
   };
 }
 

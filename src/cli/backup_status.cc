@@ -14,6 +14,7 @@ namespace multiraft::cli {
 namespace {
 
 constexpr size_t kShownGroupsMax = 5;
+constexpr size_t kShownGapsMax = 3;
 
 /// A time with its age on the cluster's clock. `none` stands for an absent one.
 std::string dated(const responses::BackupRecord& record, const std::optional<std::string>& given,
@@ -42,6 +43,21 @@ std::string saved_groups_text(const responses::BackupRecord& record) {
   return count > shown ? text + ", and " + std::to_string(count - shown) + " newer ones" : text;
 }
 
+/// The newest gaps first.
+std::string gaps_text(const responses::BackupRecord& record) {
+  if (!record.gaps) return "";
+  const std::vector<responses::BackupGap>& gaps = *record.gaps;
+  const size_t shown = std::min(gaps.size(), kShownGapsMax);
+  std::string text;
+  for (size_t i = 0; i < shown; ++i) {
+    const responses::BackupGap& gap = gaps[gaps.size() - 1 - i];
+    text += (i == 0 ? "" : ", ") + gap.from + " to " + gap.until;
+  }
+  const uint64_t count = record.gap_count.value_or(0);
+  if (count <= shown) return text;
+  return text + ", and " + std::to_string(count - shown) + " earlier ones; see backup inspect";
+}
+
 /// Leaves out what the record does not have, because that of `backup save` has few fields.
 std::string backup_card(const responses::BackupRecord& record) {
   std::vector<Column> columns;
@@ -58,9 +74,12 @@ std::string backup_card(const responses::BackupRecord& record) {
     problems.append(problems.empty() ? "" : ", ").append(code);
   }
   add("problems", problems.empty() ? "none" : problems);
-  add("agent", record.follower);
+  const bool needs_agent = record.follower.empty() && !record.location_id.value_or("").empty();
+  add("agent", needs_agent ? "none is running" : record.follower);
+  if (record.cluster_epoch_parent) add("epoch", record.epoch.value_or(""));
   add("oldest restore point", dated(record, record.oldest_point));
   add("newest restore point", dated(record, record.restore_point, "none"));
+  add("gaps", gaps_text(record));
   add("newest base", dated(record, record.base_at));
   if (record.base_requests > record.base_requests_served) add("next base", "requested");
   add("groups and stores", saved_groups_text(record));
@@ -73,6 +92,8 @@ std::string backup_card(const responses::BackupRecord& record) {
   if (const std::string verified = dated(record, record.verified_at); !verified.empty()) {
     add("last verification", verified + ": " + record.verify_error.value_or("intact"));
   }
+  add("all files last read", dated(record, record.scrubbed_at));
+  add("last restore point failed", record.last_point_error.value_or(""));
   return to_card(columns, card);
 }
 

@@ -235,12 +235,15 @@ std::vector<Command> bench_commands() {
        "Measures writes, sent as fast as the cluster accepts them.",
        {},
        writes,
-       run_bench_put},
+       run_bench_put,
+       kShowsGroup},
       {"bench get",
        "Measures reads, sent as fast as the cluster serves them.",
        {},
        load,
-       run_bench_get},
+       run_bench_get,
+       kShowsGroup,
+       {needs("value-bytes", {}, "it reads the values that bench put has written")}},
   };
 }
 

@@ -85,7 +85,6 @@ Status ChangePrinter::open(const Arguments& arguments) {
   prints_progress_ = arguments.has("progress");
   first_position_ = arguments.text("position");
   if (arguments.has("position")) {
-    if (arguments.has("position-file")) return wrong("give either --position or --position-file");
     if (first_position_.empty() || !is_position_text(first_position_)) {
       return wrong("--position must be the position of a checkpoint or a snapshot");
     }

@@ -43,6 +43,9 @@ Exit run_cluster_status(Session& session, const Arguments&) {
   const Answer answer = session.get("/v1/cluster");
   if (!answer || !session.shows_tables()) return session.show_card(card, answer);
   json::value cluster = answer.json();
+  if (find_field(cluster, "epoch.id") != nullptr) {
+    card.insert(card.begin() + 1, {"epoch", "epoch.id"});
+  }
   const json::value health = session.peek("/v1/health");
   if (const std::string held = problem_summary(health, "version_held"); !held.empty()) {
     card.push_back({"upgrade not final", "held"});
@@ -247,25 +250,34 @@ std::vector<Command> cluster_commands() {
        {},
        {{"watch", "", "check again every second until interrupted"},
         {"exit-when-healthy", "", "wait until the cluster is healthy apart from its backups"}},
-       run_health},
+       run_health,
+       kShowsCluster},
       {"cluster status",
        "Shows the status of the cluster and of the responding node.",
        {},
        {},
-       run_cluster_status},
+       run_cluster_status,
+       kShowsCluster},
       {"node list",
        "Lists the nodes.",
        {},
        {{"watch", "", "print the list again whenever a node has changed, until interrupted"}},
-       run_node_list},
-      {"node show", "Shows one node.", {{"ID", "the number of the node"}}, {}, run_node_show},
+       run_node_list,
+       kShowsCluster},
+      {"node show",
+       "Shows one node.",
+       {{"ID", "the number of the node"}},
+       {},
+       run_node_show,
+       kShowsCluster},
       {"node ok-to-stop",
        "Checks that all groups stay writable without a node or zone; exits with status 8 if not.",
        {{"ID", "the number of the node", false}},
        {{"zone", "NAME", "check all nodes of this zone together, instead of one node"},
         {"wait", "", "wait until the node or zone can be stopped"},
         {"allow-small-groups", "", "accept the outage of groups with fewer than three voters"}},
-       run_ok_to_stop},
+       run_ok_to_stop,
+       kShowsCluster},
   };
 }
 

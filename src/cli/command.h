@@ -3,6 +3,7 @@
 // from them.
 
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <string>
 #include <string_view>
@@ -62,6 +63,35 @@ class Arguments {
   std::map<std::string, std::string, std::less<>> values_;
 };
 
+/// What a command does, and so whether it accepts the options --output and --group.
+using Uses = uint8_t;
+inline constexpr Uses kUsesNothing = 0;
+inline constexpr Uses kUsesCluster = 1;  ///< Otherwise its Session has no usable connection.
+inline constexpr Uses kUsesOutput = 2;   ///< It prints with the Session's show functions.
+inline constexpr Uses kUsesGroup = 4;    ///< It works on Session::keyspace().
+inline constexpr Uses kShowsCluster = kUsesCluster | kUsesOutput;
+inline constexpr Uses kShowsGroup = kShowsCluster | kUsesGroup;
+inline constexpr Uses kChangesGroup = kUsesCluster | kUsesGroup;
+
+/// A combination of options that the command line refuses, because one of them would be ignored.
+/// `why` continues the message, and says what to do if that is not obvious.
+struct OptionRule {
+  enum class Kind : uint8_t { kNeeds, kExcludes };
+
+  Kind kind;
+  std::string_view option;
+  std::vector<std::string_view> others;
+  std::string_view why;
+};
+inline OptionRule needs(std::string_view option, std::initializer_list<std::string_view> one_of,
+                        std::string_view why = "") {
+  return {OptionRule::Kind::kNeeds, option, one_of, why};
+}
+inline OptionRule excludes(std::string_view option, std::initializer_list<std::string_view> each_of,
+                           std::string_view why = "") {
+  return {OptionRule::Kind::kExcludes, option, each_of, why};
+}
+
 class Session;
 
 struct Command {
@@ -70,11 +100,13 @@ struct Command {
   std::vector<ArgumentSpec> arguments;
   std::vector<OptionSpec> options;
   Exit (*run)(Session& session, const Arguments& arguments);
+  Uses uses;  ///< It has no default, so that the author of a command has to decide.
+  std::vector<OptionRule> rules{};
 };
 
 /// All commands, in the order of the help.
 const std::vector<Command>& commands();
-/// Options that every command accepts.
+/// Options that may also precede the command. See Uses.
 const std::vector<OptionSpec>& global_options();
 
 // The commands for each subject.
@@ -89,6 +121,7 @@ std::vector<Command> placement_commands();
 std::vector<Command> user_commands();
 std::vector<Command> backup_commands();
 std::vector<Command> backup_record_commands();
+std::vector<Command> fence_commands();
 std::vector<Command> unsafe_commands();
 std::vector<Command> set_aside_commands();
 std::vector<Command> change_commands();

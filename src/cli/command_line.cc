@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <sstream>
 #include <utility>
@@ -16,6 +17,7 @@
 #include "base/typed_duration.h"
 #include "base/typed_path.h"
 #include "base/typed_text.h"
+#include "cli/option_rules.h"
 #include "cli/suggestion.h"
 
 namespace multiraft::cli {
@@ -62,9 +64,7 @@ void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
   } else {
     slot.option = app.add_option(flags, slot.value, std::string(spec.help));
     slot.option->type_name(std::string(spec.value))->take_last();
-    std::string variable = "MULTIRAFTCTL_";
-    for (const char c : spec.name) variable += c == '-' ? '_' : static_cast<char>(std::toupper(c));
-    if (&app == &parser.app) slot.option->envname(variable);
+    if (&app == &parser.app) slot.option->envname(variable_of(spec.name));
   }
 }
 
@@ -141,6 +141,9 @@ void build(Parser& parser) {
     CLI::App& app = add_command(parser, command);
     for (const ArgumentSpec& argument : command.arguments) add_argument(parser, app, argument);
     for (const OptionSpec& option : command.options) add_option(parser, app, option);
+    if (const std::string globals = globals_sentence(command); !globals.empty()) {
+      app.footer(globals + "\n" + app.get_footer());
+    }
   }
 }
 
@@ -182,14 +185,33 @@ Status check_path(const Slot& slot) {
   return local ? local : Status(local.code(), slot.option->get_name() + ": " + local.message());
 }
 
+/// Only a global option may be replaced by a later one, so that a script can override its own
+/// defaults. Those who repeat another option usually mean both values, as in --only 7 --only 8.
+Status check_repetition(const Slot& slot) {
+  const std::vector<std::string>& values = slot.option->results();
+  if (slot.is_switch || std::ranges::count(values, values.back()) == std::ssize(values)) {
+    return Status::ok();
+  }
+  return {StatusCode::kInvalidArgument,
+          slot.option->get_name() + " is given with different values; give it only once"};
+}
+
+/// Adds to `typed` the options that are in effect and do not come from the environment.
 Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
-               Arguments& out) {
+               Arguments& out, std::set<std::string, std::less<>>& typed) {
   const auto slots = parser.slots_of.find(&app);
   if (slots == parser.slots_of.end()) return Status::ok();
   for (const Slot& slot : slots->second) {
     if (slot.option->count() == 0) continue;
     MR_RETURN_IF_ERROR(check_path(slot));
+    const bool is_global = &app == &parser.app;
+    if (!is_global) MR_RETURN_IF_ERROR(check_repetition(slot));
     if (!slot.is_switch) {
+      // An empty global option, as in --group "$GROUP", means its default.
+      if (!is_global ||
+          (!slot.value.empty() && std::ranges::count(app.parse_order(), slot.option) > 0)) {
+        typed.emplace(slot.name);
+      }
       const Result<std::string> value = without_unit(slot);
       if (!value) return value.status();
       out.set(slot.name, *value);
@@ -197,7 +219,9 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
     }
     const Result<bool> is_on = switch_value(slot.name, words);
     if (!is_on) return is_on.status();
-    if (*is_on) out.set(slot.name, "true");
+    if (!*is_on) continue;
+    out.set(slot.name, "true");
+    typed.emplace(slot.name);
   }
   return Status::ok();
 }
@@ -312,12 +336,16 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     return {.exit = Exit::kUsage, .text = wrong.str()};
   }
   const CLI::App* app = &parser.app;
+  std::set<std::string, std::less<>> typed;
   for (;; app = app->get_subcommands().front()) {
-    const Status read = collect(parser, *app, words, out.arguments);
+    const Status read = collect(parser, *app, words, out.arguments, typed);
     if (!read) return usage_error(read.message());
     if (app->get_subcommands().empty()) break;
   }
   out.command = parser.command_of.at(app);
+  if (const Status fits = check_option_rules(*out.command, typed); !fits) {
+    return usage_error(fits.message());
+  }
   return out;
 }
 

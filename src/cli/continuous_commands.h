@@ -23,12 +23,14 @@ inline const OptionSpec kMaxAgeOption = {
 Result<size_t> read_parallel(const Arguments& arguments);
 /// 0 without --max-age.
 Result<uint64_t> read_max_age_seconds(const Arguments& arguments);
+/// How the cluster's records name this location.
+std::string address_of(const storage::Storage& location, const Arguments& arguments);
 /// Tells the cluster about a backup that was saved. Warns if that fails.
 void report_saved(Session& session, const storage::Storage& location,
                   const backup::Archive& archive, uint64_t max_age_seconds);
 
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location);
-Exit verify_continuous(Session& session, storage::Storage& location);
+Exit verify_continuous(Session& session, const Arguments& arguments, storage::Storage& location);
 
 /// What a command is going to do with a restore point.
 struct PointRequest {
@@ -43,6 +45,8 @@ struct OpenedPoint {
   std::unique_ptr<continuous::PointSource> source;
   /// For --at: the time that chooses this point again. Empty for the output of `backup save`.
   std::string at;
+  /// Belongs after that time in a command: " --epoch ID" if the location has several histories.
+  std::string epoch_option;
   /// Keeps retention from removing the point. Empty for a dry run and for a saved backup.
   std::optional<continuous::RestoreHold> hold;
   std::optional<ExitCleanup> release_at_signal;

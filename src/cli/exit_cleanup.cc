@@ -31,6 +31,7 @@ PendingCleanup& pending_cleanup() {
 
 sem_t cleanup_is_due;
 std::atomic<int> ending_signal{0};
+std::atomic<int> status_after_cleanup{-1};
 std::atomic<unsigned> cleanup_seconds{0};
 
 /// A second signal does not cut the cleanup short, because `timeout` always sends two.
@@ -62,6 +63,7 @@ void await_ending_signal() {
   PendingCleanup& pending = pending_cleanup();
   const MutexLock lock(pending.mutex);
   if (pending.run) pending.run();
+  if (status_after_cleanup >= 0) std::_Exit(status_after_cleanup);
   end_by_signal(0);
 }
 
@@ -87,6 +89,8 @@ ExitCleanup::~ExitCleanup() {
   const MutexLock lock(pending.mutex);
   pending.run = nullptr;
 }
+
+void set_status_after_cleanup(int status) { status_after_cleanup = status; }
 
 void clean_up_and_exit(int status) {
   PendingCleanup& pending = pending_cleanup();

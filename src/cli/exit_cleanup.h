@@ -24,6 +24,9 @@ class ExitCleanup {
   const std::unique_ptr<env::Executor> thread_;
 };
 
+/// For a cleanup that is the regular end of a service: when the cleanup returns, the process exits
+/// with this status, and not by the signal.
+void set_status_after_cleanup(int status);
 /// Runs the current cleanup, if there is one, and exits.
 [[noreturn]] void clean_up_and_exit(int status);
 /// Never returns once a cleanup has begun, so that the errors which it causes are not reported.

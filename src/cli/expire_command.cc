@@ -4,10 +4,12 @@
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
+#include <set>
 
 #include "base/typed_duration.h"
 #include "cli/continuous_commands.h"
 #include "cli/location.h"
+#include "continuous/damage.h"
 #include "continuous/expiry.h"
 #include "continuous/times.h"
 
@@ -77,6 +79,19 @@ std::string expiry_sentences(const continuous::ExpiryPlan& plan) {
   return text;
 }
 
+/// True unless all that is wrong lies in the directories that the plan deletes anyway.
+bool keeps_damage(const continuous::ExpiryPlan& plan, const std::vector<Status>& problems) {
+  const auto is_deleted = [&plan](const std::string& path) {
+    return std::ranges::any_of(plan.obsolete, [&path](const continuous::Obsolete& obsolete) {
+      return path.starts_with(obsolete.directory + "/");
+    });
+  };
+  return std::ranges::any_of(problems, [&](const Status& problem) {
+    const std::set<std::string> files = continuous::named_files({problem});
+    return files.empty() || !std::ranges::all_of(files, is_deleted);
+  });
+}
+
 Exit run_expire(Session& session, const Arguments& arguments) {
   const Result<uint64_t> keep_ms = read_keep_ms(arguments);
   if (!keep_ms) return session.refuse_usage(keep_ms.status().message());
@@ -97,9 +112,14 @@ Exit run_expire(Session& session, const Arguments& arguments) {
                               {*keep_ms, continuous::wall_ms(session.environment().clock()),
                                arguments.has("ignore-holds")});
   if (!plan) return explain_backup_error(session, plan.status());
-  // The files that go might be the only intact ones.
-  for (const Status& problem : catalog->problems()) {
-    session.complain("warning: the backup is damaged: " + problem.message());
+  const std::vector<Status> problems = catalog->problems();
+  for (const Status& problem : problems) {
+    session.complain("the backup is damaged: " + problem.message());
+  }
+  if (!plan->deleted.empty() && keeps_damage(*plan, problems) && !arguments.has("accept-damage")) {
+    return session.fail(Exit::kPrecondition,
+                        "nothing was deleted, because the older restore points may have the only "
+                        "intact copy of some data. To delete them anyway, add --accept-damage");
   }
   if (arguments.has("dry-run")) {
     session.show(expiry_sentences(*plan) + "\n", describe_expiry(*plan));
@@ -130,15 +150,17 @@ Exit run_expire(Session& session, const Arguments& arguments) {
 }  // namespace
 
 Command expire_command() {
-  return {
-      "backup expire",
-      "Shortens the period of a continuous backup, and deletes its older restore points.",
-      {kLocation},
-      location_options({{"keep", "DURATION", "the new period, such as 12h or 90d (required)"},
-                        {"ignore-holds", "", "also delete files that an unfinished restore needs"},
-                        {"dry-run", "", "show what would be deleted, but change nothing"},
-                        {"yes", "", "do not ask for confirmation"}}),
-      run_expire};
+  return {"backup expire",
+          "Shortens the period of a continuous backup, and deletes its older restore points.",
+          {kLocation},
+          location_options(
+              {{"keep", "DURATION", "the new period, such as 12h or 90d (required)"},
+               {"ignore-holds", "", "also delete files that an unfinished restore needs"},
+               {"accept-damage", "", "delete restore points although later files are damaged"},
+               {"dry-run", "", "show what would be deleted, but change nothing"},
+               {"yes", "", "do not ask for confirmation"}}),
+          run_expire,
+          kShowsCluster};
 }
 
 }  // namespace multiraft::cli

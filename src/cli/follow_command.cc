@@ -12,6 +12,7 @@
 
 #include "backup/workers.h"
 #include "base/typed_duration.h"
+#include "base/typed_text.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
@@ -71,6 +72,18 @@ Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments
   MR_RETURN_IF_ERROR(read_interval(arguments, "every", "100ms", options.every_ns));
   MR_RETURN_IF_ERROR(read_interval(arguments, "base-every", "1s", options.base_every_ns));
   MR_RETURN_IF_ERROR(read_interval(arguments, "groups-every", "1s", options.groups_every_ns));
+  MR_RETURN_IF_ERROR(read_interval(arguments, "verify-every", "1s", options.verify_every_ns));
+  if (arguments.has("verify-rate")) {
+    // A bare number would mean bytes, so --verify-rate 50 would never finish a pass.
+    constexpr uint64_t kRateMin = uint64_t{64} << 10;
+    const Result<uint64_t> rate = typed_size(arguments.text("verify-rate"));
+    if (!rate || (*rate != 0 && *rate < kRateMin)) {
+      return Status(StatusCode::kInvalidArgument,
+                    "--verify-rate takes a size of at least 64KiB, such as 16MiB, or 0 if you run "
+                    "backup verify yourself");
+    }
+    options.verify_bytes_per_second = *rate;
+  }
   MR_RETURN_IF_ERROR(read_interval(arguments, "keep", "1s", options.keep_ns));
   if (options.every_ns > kEveryNsMax) {
     return Status(StatusCode::kInvalidArgument,
@@ -84,6 +97,13 @@ Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments
   if (!parallel) return parallel.status();
   options.parallel = *parallel;
   options.temporary_directory = temporary_directory();
+  options.adopt_epoch = arguments.text("adopt-epoch");
+  if (arguments.has("adopt-epoch") && !backup::is_epoch(options.adopt_epoch)) {
+    return Status(
+        StatusCode::kInvalidArgument,
+        "--adopt-epoch takes the cluster's epoch, such as 2-0a1b2c3d. The agent prints it "
+        "when it refuses a location");
+  }
   return options;
 }
 
@@ -93,7 +113,7 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   if (!options) return session.refuse_usage(options.status().message());
   const auto location = open_location(env, arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  options->location = full_location(**location, s3_endpoint(arguments));
+  options->location = address_of(**location, arguments);
   // Session::complain() would block while the last restore point is being saved.
   options->log = [&env](const std::string& text) {
     std::fprintf(stderr, "multiraftctl: %s %s\n",
@@ -108,11 +128,13 @@ Exit run_follow(Session& session, const Arguments& arguments) {
       std::move(*options));
   // Kubernetes and the unit for systemd kill the process after 30 seconds.
   constexpr unsigned kClosingSeconds = continuous::kLastPointPatienceNs / env::kSecond + 5;
-  const ExitCleanup cleanup(
-      env, [&] { follower.close(); }, kClosingSeconds);
+  const auto close = [&] {
+    set_status_after_cleanup(static_cast<int>(follower.close() ? Exit::kOk : Exit::kFailure));
+  };
+  const ExitCleanup cleanup(env, close, kClosingSeconds);
   backup::Failure end = follower.run();
   stop_if_exiting();
-  follower.close();
+  (void)follower.close();
   if (end.status().code() == StatusCode::kWrongNode) {
     return session.fail(
         Exit::kPrecondition,
@@ -123,6 +145,10 @@ Exit run_follow(Session& session, const Arguments& arguments) {
 }
 
 }  // namespace
+
+std::string address_of(const storage::Storage& location, const Arguments& arguments) {
+  return full_location(location, s3_endpoint(arguments));
+}
 
 Result<size_t> read_parallel(const Arguments& arguments) {
   if (!arguments.has("parallel")) return size_t{0};
@@ -159,16 +185,24 @@ Command follow_command() {
           {{"every", "DURATION", "the interval of restore points (default 5s)"},
            {"base-every", "DURATION", "the interval of full copies (default 24h)"},
            {"groups-every", "DURATION",
-            "the interval for users, and for explicit groups and etcd stores that have changed "
-            "(default 1h)"},
+            "the longest interval for explicit groups and etcd stores that have changed (default "
+            "1h); those below 64 MiB are saved within a minute"},
+           {"verify-every", "DURATION",
+            "how often the agent reads all files to find damage (default 24h)"},
+           {"verify-rate", "SIZE",
+            "the most that it reads in a second for that (default 16MiB); with 0, health expects "
+            "you to run backup verify instead"},
            {"keep", "DURATION",
             "how far back restore points are kept (default: as before, or 7d); only backup expire "
             "shortens it"},
            {kMaxAgeOption.name, kMaxAgeOption.value,
             "make health report this backup when its restore point is older (default 5m, or three "
             "times --every if that is longer)"},
+           {"adopt-epoch", "ID",
+            "let a location that holds another history continue with this epoch of the cluster"},
            kParallelOption}),
-      run_follow};
+      run_follow,
+      kUsesCluster};
 }
 
 }  // namespace multiraft::cli

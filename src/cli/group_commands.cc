@@ -103,15 +103,16 @@ Exit run_leader_transfer(Session& session, const Arguments& arguments) {
 std::vector<Command> group_commands() {
   const ArgumentSpec group = {"GROUP", "the number of a group"};
   return {
-      {"group list", "Lists the groups.", {}, {}, run_group_list},
-      {"group show", "Shows a group and its members.", {group}, {}, run_group_show},
-      {"member list", "Lists the members of a group.", {}, {}, run_member_list},
-      {"leader show", "Shows who leads a group.", {}, {}, run_leader_show},
+      {"group list", "Lists the groups.", {}, {}, run_group_list, kShowsCluster},
+      {"group show", "Shows a group and its members.", {group}, {}, run_group_show, kShowsCluster},
+      {"member list", "Lists the members of a group.", {}, {}, run_member_list, kShowsGroup},
+      {"leader show", "Shows who leads a group.", {}, {}, run_leader_show, kShowsGroup},
       {"leader transfer",
        "Transfers the leadership of a group.",
        {{"NODE", "the new leader, a voter; by default the best other voter is chosen", false}},
        {},
-       run_leader_transfer},
+       run_leader_transfer,
+       kShowsGroup},
   };
 }
 

@@ -141,13 +141,13 @@ Exit run_add(Session& session, const Arguments& arguments) {
 }
 
 Exit delete_by_prefix(Session& session, const Arguments& arguments) {
-  if (arguments.has("if-match")) return session.refuse_usage("--if-match is for a single key");
   const std::string& group = session.options().group;
   const std::string place = group.empty() ? "the sharded keyspace" : "group " + group;
   if (arguments.text("KEY").empty() &&
       !session.is_confirmed(arguments, "The prefix is empty: this deletes ALL keys of " + place)) {
     return Exit::kUsage;
   }
+  (void)explain_wildcard(session, arguments.text("KEY"));
   std::string target = session.keyspace() + "/kv";
   add_key_parameter(target, "prefix", arguments.text("KEY"));
   return write_once(session, make_request("DELETE", std::move(target))).exit;
@@ -212,7 +212,6 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   if (arguments.has("limit")) {
     limit = parse_number(arguments.text("limit")).value_or(0);
     if (limit == 0) return session.refuse_usage("--limit must be a number, 1 or more");
-    if (arguments.has("count")) return session.refuse_usage("--count cannot be used with --limit");
   }
   const Result<backup::KeySpan> span = span_in(arguments);
   if (!span) return session.refuse_usage(span.status().message());
@@ -220,8 +219,8 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   if ((has_id || arguments.has("snapshot")) && !require_sharded_keyspace(session, "a snapshot")) {
     return Exit::kUsage;
   }
+  if (!has_id) (void)explain_wildcard(session, arguments.text("PREFIX"));
   if (arguments.has("snapshot")) {
-    if (has_id) return session.refuse_usage("give either --snapshot or --snapshot-id");
     if (looks_like_snapshot_id(arguments.text("PREFIX"))) {
       return session.refuse_usage(
           "--snapshot takes a new snapshot: to read an existing one, use --snapshot-id ID");
@@ -334,9 +333,6 @@ Exit end_watch(Session& session, Result<client::Response> response, bool has_beg
 
 Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
   if (!require_sharded_keyspace(session, "a watch with checkpoints")) return Exit::kUsage;
-  if (arguments.has("from-index")) {
-    return session.refuse_usage("with checkpoints, use --position instead of --from-index");
-  }
   ChangePrinter printer(session);
   if (const Status opened = printer.open(arguments); !opened) {
     return session.refuse_usage(opened.message());
@@ -434,26 +430,33 @@ std::vector<Command> key_commands() {
        "Prints the value of a key.",
        {{"KEY", "the key"}},
        {kConsistency, kSnapshotIdOption},
-       run_get},
+       run_get,
+       kShowsGroup},
       {"put",
        "Writes a key.",
        {{"KEY", "the key"}, {"VALUE", "the value; - reads it from standard input"}},
        {{"ttl", "SECONDS", "the key is removed after this time"},
         kIfMatch,
         {"if-none-match", "", "only if the key does not exist"}},
-       run_put},
+       run_put,
+       kShowsGroup},
       {"add",
        "Adds a number to a counter, and prints the sum.",
        {{"KEY", "the key; a missing key counts as 0"}, {"N", "the number, which may be negative"}},
        {{"ttl", "SECONDS", "if the key is created, it is removed after this time"}},
-       run_add},
+       run_add,
+       kShowsGroup},
       {"del",
        "Deletes a key, or all keys with a prefix.",
        {{"KEY", "the key"}},
        {kIfMatch,
         {"prefix", "", "delete all keys that begin with KEY; an empty KEY asks for confirmation"},
         {"yes", "", "do not ask for confirmation"}},
-       run_del},
+       run_del,
+       kShowsGroup,
+       {excludes("if-match", {"prefix"}, "an ETag belongs to a single key"),
+        needs("yes", {"prefix"}, "the deletion of one key asks no question"),
+        excludes("output", {"prefix"}, "the deletion of a prefix prints nothing")}},
       {"scan",
        "Lists keys and values in byte order.",
        {{"PREFIX", "only keys with this prefix", false}},
@@ -464,13 +467,16 @@ std::vector<Command> key_commands() {
         {"count", "", "print only the number of keys"},
         {"snapshot", "", "read all keys as of one instant"},
         kSnapshotIdOption},
-       run_scan},
+       run_scan,
+       kShowsGroup,
+       {excludes("count", {"limit", "keys-only"}), excludes("snapshot", {"snapshot-id"})}},
       {"txn",
        "Runs a transaction, and exits with status 4 if a comparison fails.",
        {{"FILE", "JSON with \"compare\", \"then\" and \"else\"; - reads standard input", true,
          Dash::kStandardStream}},
        {},
-       run_txn},
+       run_txn,
+       kShowsGroup},
       {"watch",
        "Prints changes as they happen.",
        {{"PREFIX", "only keys with this prefix", false}},
@@ -478,7 +484,11 @@ std::vector<Command> key_commands() {
         kCheckpointOption,
         kPositionOption,
         kPositionFileOption},
-       run_watch},
+       run_watch,
+       kShowsGroup,
+       {excludes("from-index", {"checkpoint", "position", "position-file"},
+                 "a watch with checkpoints continues at a --position"),
+        excludes("position", {"position-file"})}},
       export_command(),
       import_command(),
   };

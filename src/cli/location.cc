@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <filesystem>
 #include <utility>
 
 #include "base/typed_path.h"
@@ -21,7 +22,8 @@ namespace {
 
 constexpr std::array<OptionSpec, 3> kS3Options = {{
     {"s3-endpoint", "URL", "the server, unless it is Amazon S3 (default: AWS_ENDPOINT_URL)"},
-    {"s3-region", "REGION", "the region of the bucket (default: AWS_REGION, or us-east-1)"},
+    {"s3-region", "REGION",
+     "the region of the bucket (default: AWS_REGION, the profile's, or us-east-1)"},
     {"s3-credentials", "FILE",
      "a file like ~/.aws/credentials (default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)"},
 }};
@@ -157,11 +159,20 @@ Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& locat
   return continuous::is_continuous(location);
 }
 
+std::string place_word(const std::string& place) {
+  if (s3::is_s3_url(place)) return shell_word(place);
+  std::error_code error;
+  const std::filesystem::path path = std::filesystem::absolute(place, error);
+  return shell_word(error ? place : path.string());
+}
+
 std::string location_words(const Arguments& arguments) {
-  std::string words = shell_word(arguments.text(kLocation.name));
+  std::string words = place_word(arguments.text(kLocation.name));
   for (const OptionSpec& option : location_options({})) {
     if (!arguments.has(option.name)) continue;
-    words += " --" + std::string(option.name) + " " + shell_word(arguments.text(option.name));
+    const std::string& value = arguments.text(option.name);
+    words += " --" + std::string(option.name) + " " +
+             (option.value == "FILE" ? place_word(value) : shell_word(value));
   }
   return words;
 }

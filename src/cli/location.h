@@ -22,7 +22,9 @@ Result<std::unique_ptr<storage::Storage>> open_location(env::Environment& env,
 /// As continuous::is_continuous(), for a backup that is to be read. kNotFound if the location is a
 /// directory that does not exist.
 Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& location);
-/// The location and its options, as words for a shell.
+/// A path or a URL as a word for a shell, which means the same in any working directory.
+std::string place_word(const std::string& place);
+/// The location and its options, as such words.
 std::string location_words(const Arguments& arguments);
 /// In quotes, if a shell needs them.
 std::string shell_word(std::string_view text);

@@ -39,9 +39,10 @@ int run(int argc, const char* const* argv) {
     return static_cast<int>(line.exit);
   }
   Arguments globals = line.arguments;
-  // MULTIRAFTCTL_SECURITY_DIR may name the very directory that is about to be created.
-  for (const Command& offline : security_commands()) {
-    if (offline.name == line.command->name) globals.set("security-dir", "");
+  // The files of a script's credentials need not exist yet, as for `security init`.
+  if ((line.command->uses & kUsesCluster) == 0) {
+    globals = {};
+    globals.set("output", line.arguments.text("output"));
   }
   auto options = Session::read_options(globals);
   const std::unique_ptr<env::Environment> env = env::make_posix_environment();

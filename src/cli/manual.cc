@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cli/command.h"
+#include "cli/option_rules.h"
 
 namespace multiraft::cli {
 namespace {
@@ -30,7 +31,7 @@ std::map<std::string, std::string, std::less<>> words_after() {
       add(command.name, "--" + std::string(option.name));
     }
     for (const OptionSpec& option : global_options()) {
-      add(command.name, "--" + std::string(option.name));
+      if (accepts_global(command, option.name)) add(command.name, "--" + std::string(option.name));
     }
   }
   return words;
@@ -112,7 +113,8 @@ std::string manual_page(const std::string& version) {
       const std::string name(argument.name);
       out += " " + (argument.required ? name : "[" + name + "]");
     }
-    out += "\n" + roff(command.help) + "\n";
+    const std::string globals = globals_sentence(command);
+    out += "\n" + roff(command.help) + (globals.empty() ? "" : " " + roff(globals)) + "\n";
     for (const ArgumentSpec& argument : command.arguments) {
       out += ".TP\n.I " + roff(argument.name) + "\n" + roff(argument.help) + "\n";
     }

@@ -1,18 +1,19 @@
-// Shows, checks and chooses the restore points of a continuous backup.
+#include "cli/restore_points.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "backup/answers.h"
 #include "backup/restore_journal.h"
-#include "cli/backup_record_commands.h"
+#include "backup/retrying_client.h"
+#include "base/backoff.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
-#include "continuous/damage.h"
+#include "continuous/location_copies.h"
 #include "continuous/point_choice.h"
 #include "continuous/recovery_search.h"
 #include "continuous/times.h"
-#include "continuous/verify.h"
 
 namespace multiraft::cli {
 namespace {
@@ -21,63 +22,77 @@ using continuous::time_text;
 
 constexpr uint64_t kClockToleranceMs = 60'000;
 
-std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
-  const uint64_t time_ms = plan.point.time_ms;
-  std::string text = "keys are restored as they were at " + time_text(time_ms);
-  if (asked_ms < time_ms + 1'000) return text;
-  return text + ", which is " + continuous::rough_duration(asked_ms - time_ms) +
-         (has_at ? " before the time that you gave" : " ago");
-}
-
-std::string groups_sentence(const continuous::RestorePlan& plan) {
-  return "explicit groups, etcd stores, users and rules are restored as they were between " +
-         time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
-}
-
-/// Returns true if the plan lacks groups.
-bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePlan>& plan) {
-  if (!plan || plan->missing.empty()) return false;
-  std::string groups;
-  for (const GroupId group : plan->missing) groups += " " + to_string(group);
-  session.complain("warning: the restore point " + time_text(plan->point.time_ms) +
-                   " lacks these groups, which were unavailable:" + groups +
-                   ". The location has no earlier copy of them");
-  return true;
-}
-
-void warn_if_ambiguous(Session& session, const continuous::RestorePlan& plan) {
-  if (!plan.is_ambiguous) return;
-  session.complain(
-      "warning: the cluster's clock has gone back, and has shown that time twice. This is the "
-      "earlier state. For the later one, give --at the name of its file in changes/");
-}
-
-/// Empty unless the time falls between two periods, or long after the last one.
-std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
-  const std::vector<continuous::Period> periods = catalog.periods();
-  for (size_t i = 1; i < periods.size(); ++i) {
-    if (at_ms <= periods[i - 1].last_ms || at_ms >= periods[i].first_ms) continue;
-    return "warning: the backup was interrupted from " + time_text(periods[i - 1].last_ms) +
-           " to " + time_text(periods[i].first_ms) +
-           ", so the writes of that time are only in the later of these two restore points";
+/// The files cannot tell an idle agent from one that was just killed, but the saved cluster can.
+uint64_t agent_end_ms(Session& session, storage::Storage& location) {
+  const auto identity = continuous::read_identity(location);
+  std::optional<continuous::Record> record;
+  if (identity && *identity) {
+    (void)continuous::read_record(session.client(), (*identity)->name, record);
   }
-  if (periods.empty() || at_ms <= periods.back().next_due_ms) return "";
-  return "warning: the backup has no restore point after " + time_text(periods.back().last_ms) +
-         ", so later writes cannot be restored. If the saved cluster still exists, check that its "
-         "backup agent is running";
+  const bool has_ended =
+      record && record->location_id == (*identity)->id && continuous::has_no_agent(*record);
+  return has_ended ? record->reported_ms : UINT64_MAX;
+}
+
+/// A pause after the newest point means that no key has changed, or that the backup is held up.
+/// Only a later point tells which. Returns false if none has come in time.
+bool await_later_point(Session& session, const Arguments& arguments, storage::Storage& location,
+                       const ChosenTime& at, bool is_rollback,
+                       Result<continuous::Catalog>& catalog) {
+  const std::vector<continuous::Period> periods = catalog->periods();
+  if (periods.empty()) return true;
+  const continuous::Period& newest = periods.back();
+  const continuous::Segment& segment = catalog->segments().at(newest.last.segment);
+  // The cluster of a rollback is running, so its agent can be asked at little cost.
+  const uint64_t every_ms = segment.start->every_ms;
+  const uint64_t pause_ms = is_rollback ? every_ms : continuous::usual_pause_ms(every_ms);
+  const uint64_t asked_ms = *at.limit_in(*catalog);
+  const uint64_t needed_ms = std::min(asked_ms, at.now_ms);
+  if (needed_ms <= newest.last_ms + pause_ms) return true;
+  if (segment.is_marked_last || std::max(asked_ms, at.now_ms) >= newest.next_due_ms) return false;
+  if (const auto identity = continuous::read_identity(location); identity && *identity) {
+    // Without the role for this request, or in another cluster, it only takes longer.
+    continuous::Record record;
+    (void)continuous::request_point(session.client(), (*identity)->name, record);
+  }
+  env::Environment& env = session.environment();
+  const auto left_ms = static_cast<int64_t>(newest.next_due_ms - at.now_ms);
+  const env::MonotonicTime deadline = env.clock().now() + left_ms * env::kMillisecond;
+  session.show_progress("waiting for the first restore point after that time");
+  for (Backoff pauses(100 * env::kMillisecond, 2 * env::kSecond); env.clock().now() < deadline;) {
+    backup::wait_for(env, pauses.next_ns());
+    catalog = with_chosen_history(continuous::Catalog::load(location), arguments);
+    if (!catalog) return false;
+    const std::vector<continuous::Point> points = catalog->restore_points();
+    if (!points.empty() && needed_ms <= points.back().time_ms + every_ms) return true;
+  }
+  return false;
+}
+
+/// A group whose newest copy is lost would return to an earlier time than the command says.
+Status check_copies(const continuous::RestorePlan& plan) {
+  for (const auto& [group, copy] : plan.copies) {
+    if (!copy.is_outdated) continue;
+    return {StatusCode::kConflict, "the copy of group " + to_string(group) +
+                                       " for that time is lost, and the one before " + "it is of " +
+                                       time_text(copy.current_ms) +
+                                       ". Choose another time, or add --partial to take that copy"};
+  }
+  return Status::ok();
 }
 
 continuous::Moment exactly(uint64_t point_ms) {
   return {continuous::Moment::Form::kFileName, point_ms};
 }
 
-/// The follower may have added points and finished archives since the restore began.
+/// The follower may have added points and finished archives since the restore began. Its point is
+/// settled, so it no longer matters whether the time is in a gap.
 std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog& catalog,
                                                       const ChosenTime& at,
                                                       const registry::RestoreRecord& restore) {
   const std::optional<uint64_t> at_ms = at.limit_in(catalog);
-  const Result<continuous::RestorePlan> plan =
-      continuous::plan_at(catalog, at.moment.value_or(exactly(restore.source.taken_ms)), at.now_ms);
+  const Result<continuous::RestorePlan> plan = continuous::plan_nearest(
+      catalog, at.moment.value_or(exactly(restore.source.taken_ms)), at.now_ms);
   if (!plan || plan->point.time_ms != restore.source.taken_ms) return std::nullopt;
   const uint64_t groups_by_ms = at_ms.value_or(restore.started_ms + kClockToleranceMs);
   return catalog.find_plan(plan->point, groups_by_ms,
@@ -88,10 +103,9 @@ std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog&
 /// then for a restore that has not begun.
 Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments& arguments,
                                                const continuous::Catalog& catalog,
-                                               const ChosenTime& at) {
-  backup::RestoreJournal journal(session.client());
-  MR_RETURN_IF_ERROR(journal.read());
-  Result<continuous::RestorePlan> plan = continuous::plan_at(catalog, at.moment, at.now_ms);
+                                               const ChosenTime& at, uint64_t end_ms,
+                                               const backup::RestoreJournal& journal) {
+  Result<continuous::RestorePlan> plan = continuous::plan_at(catalog, at.moment, at.now_ms, end_ms);
   if (const registry::RestoreRecord* unfinished = journal.unfinished()) {
     const auto resumed = plan_to_resume(catalog, at, *unfinished);
     if (resumed) return *resumed;
@@ -109,7 +123,10 @@ Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments
     }
   }
   if (earlier_ms == 0) return plan;
-  if (is_full && !at.moment) plan = continuous::plan_at(catalog, exactly(earlier_ms), at.now_ms);
+  if (is_full && !at.moment) {
+    session.complain("without --at, this means the restore that has already run in this cluster");
+    plan = continuous::plan_at(catalog, exactly(earlier_ms), at.now_ms);
+  }
   if (plan && plan->point.time_ms == earlier_ms) return plan;
   return Status(
       StatusCode::kConflict,
@@ -139,168 +156,42 @@ Status check_for_recovery(Session& session, storage::Storage& location,
   return Status::ok();
 }
 
-json::object describe_point(const continuous::RestorePlan& plan) {
-  return {{"keys", time_text(plan.point.time_ms)},
-          {"groups_from", time_text(plan.groups_from_ms)},
-          {"groups_until", time_text(plan.groups_until_ms)},
-          {"base", continuous::base_directory(plan.base)},
-          {"change_files", plan.changes.size()}};
-}
-
-json::array describe_archives(const continuous::Catalog& catalog) {
-  std::map<continuous::RunId, json::object> in_order;
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (!segment.has_base) continue;
-    const continuous::RunId& base = *segment.start->base;
-    in_order[id] = {{"time", time_text(id.time_ms)},
-                    {"kind", "base"},
-                    {"bytes", catalog.bases().at(base).bytes},
-                    {"directory", continuous::base_directory(base)}};
-  }
-  for (const auto& [id, groups] : catalog.group_sets()) {
-    if (!groups.state) continue;
-    in_order[id] = {{"time", time_text(groups.taken_ms)},
-                    {"kind", "groups"},
-                    {"bytes", groups.bytes},
-                    {"directory", continuous::groups_directory(id)}};
-  }
-  json::array archives;
-  for (auto& [id, archive] : in_order) archives.push_back(std::move(archive));
-  return archives;
-}
-
-/// What a restore of the newest point takes besides the keys.
-json::array describe_newest_copies(const continuous::Catalog& catalog) {
-  const std::vector<continuous::Point> points = catalog.restore_points();
-  if (points.empty()) return {};
-  const continuous::RestorePlan plan = catalog.plan_for(points.back(), UINT64_MAX);
-  json::array copies;
-  const auto add = [&](const std::string& part, uint64_t time_ms, const std::string& directory) {
-    copies.push_back(
-        json::object{{"part", part}, {"time", time_text(time_ms)}, {"directory", directory}});
-  };
-  add("keys", plan.point.time_ms, continuous::base_directory(plan.base));
-  if (plan.users_ms != 0) add("users and rules", plan.users_ms, plan.registry_directory());
-  for (const auto& [group, copy] : plan.copies) {
-    add("group " + to_string(group), copy.current_ms, copy.directory);
-  }
-  return copies;
-}
-
-void show_catalog(Session& session, const continuous::Catalog& catalog, bool lists_points,
-                  const std::vector<Status>& problems) {
-  json::object document;
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (segment.start) document["cluster"] = to_string(segment.start->cluster);
-  }
-  json::array periods;
-  for (const continuous::Period& period : catalog.periods()) {
-    periods.push_back(json::object{{"from", time_text(period.first_ms)},
-                                   {"until", time_text(period.last_ms)},
-                                   {"points", period.points}});
-  }
-  if (periods.empty() && problems.empty()) {
-    session.complain("there is no restore point yet: wait until the backup agent has saved a base");
-  }
-  document["periods"] = std::move(periods);
-  document["archives"] = describe_archives(catalog);
-  document["newest"] = describe_newest_copies(catalog);
-  json::array messages;
-  for (const Status& problem : problems) messages.emplace_back(problem.message());
-  document["problems"] = std::move(messages);
-  if (lists_points) {
-    json::array points;
-    for (const continuous::Point& point : catalog.restore_points()) {
-      points.push_back(json::object{{"time", time_text(point.time_ms)}});
-    }
-    document["points"] = std::move(points);
-    session.show_rows({{"RESTORE POINT", "time"}}, document, "points");
-  } else if (!session.shows_tables()) {
-    session.show("", document);
-  } else {
-    session.write("Keys can be restored to any restore point in these periods:\n");
-    session.show_rows({{"FROM", "from"}, {"UNTIL", "until"}, {"POINTS", "points"}}, document,
-                      "periods");
-    session.write("\nExplicit groups, etcd stores, users and rules come from these copies:\n");
-    session.show_rows(
-        {{"TIME", "time"}, {"KIND", "kind"}, {"BYTES", "bytes"}, {"DIRECTORY", "directory"}},
-        document, "archives");
-    session.write("\nA restore of the newest point takes these copies:\n");
-    session.show_rows({{"PART", "part"}, {"AS OF", "time"}, {"DIRECTORY", "directory"}}, document,
-                      "newest");
-  }
-  session.flush();
-  for (const Status& problem : problems)
-    session.complain("the backup is damaged: " + problem.message());
-}
-
-std::string advice_after_damage(bool needs_base, bool is_reported) {
-  if (!needs_base) return "restore points that need these files cannot be restored";
-  if (is_reported) {
-    return "the newest restore points need a new base, which has been requested. Keep the backup "
-           "agent running, and check with backup status that it has saved one";
-  }
-  return "the newest restore points need a new base, but the cluster has not received this result, "
-         "so health may show nothing wrong yet. Run verify with the cluster's --endpoints to "
-         "request one, or run backup now --wait";
-}
-
 }  // namespace
 
-Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
-  const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kIfNeeded);
-  if (!at) return session.refuse_usage(at.status().message());
-  Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
-  // Retention may have removed files while they were listed.
-  if (catalog && !catalog->problems().empty()) catalog = continuous::Catalog::load(location);
-  if (!catalog) return explain_backup_error(session, catalog.status());
-  const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
-  if (!at_ms) {
-    const std::vector<Status> problems = catalog->problems();
-    show_catalog(session, *catalog, arguments.has("points"), problems);
-    const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
-    if (!problems.empty() || is_partial) return Exit::kUnhealthy;
-    if (session.shows_tables() && !arguments.has("points")) {
-      session.complain("only backup verify reads the contents of these files");
-    }
-    return Exit::kOk;
-  }
-  const Result<continuous::RestorePlan> plan =
-      continuous::plan_at(*catalog, at->moment, at->now_ms);
-  if (!plan) return explain_backup_error(session, plan.status());
-  warn_if_ambiguous(session, *plan);
-  session.show(keys_sentence(*plan, *at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
-               describe_point(*plan));
-  if (const std::string gap = gap_sentence(*catalog, *at_ms); !gap.empty()) session.complain(gap);
-  return Exit::kOk;
+std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
+  const uint64_t time_ms = plan.point.time_ms;
+  std::string text = "keys are restored as they were at " + time_text(time_ms);
+  if (asked_ms < time_ms + 1'000) return text;
+  return text + ", which is " + continuous::rough_duration(asked_ms - time_ms) +
+         (has_at ? " before the time that you gave" : " ago");
 }
 
-Exit verify_continuous(Session& session, storage::Storage& location) {
-  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
-  if (!catalog) return explain_backup_error(session, catalog.status());
-  const auto problems =
-      continuous::verify(session.environment(), location, *catalog,
-                         [&](const std::string& text) { session.show_progress(text); });
-  session.show_progress("");
-  if (!problems) return explain_backup_error(session, problems.status());
-  const continuous::DamageSummary damage = continuous::summarize_damage(location, *problems);
-  const bool needs_base = continuous::needs_new_base(location, *catalog, *problems);
-  bool is_reported = false;
-  if (const auto identity = continuous::read_identity(location); identity && *identity) {
-    const continuous::Identity& own = **identity;
-    is_reported = report_verified(session, own.cluster, own.name, own.id, damage.text,
-                                  needs_base || !damage.is_complete);
-  }
-  if (!problems->empty()) {
-    // The periods must leave out the damaged points even if verify could leave no marks.
-    const auto marked = continuous::Catalog::load(location, continuous::named_files(*problems));
-    show_catalog(session, marked ? *marked : *catalog, /*lists_points=*/false, *problems);
-    return session.fail(Exit::kFailure, advice_after_damage(needs_base, is_reported));
-  }
-  show_catalog(session, *catalog, /*lists_points=*/false, *problems);
-  if (catalog->periods().empty()) return Exit::kNotFound;
-  if (warn_of_missing_groups(session, catalog->plan(std::nullopt))) return Exit::kUnhealthy;
-  return session.fail(Exit::kOk, "all files are intact");
+std::string groups_sentence(const continuous::RestorePlan& plan) {
+  return "explicit groups, etcd stores, users and rules are restored as they were between " +
+         time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
+}
+
+bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePlan>& plan) {
+  if (!plan || plan->missing.empty()) return false;
+  std::string groups;
+  for (const GroupId group : plan->missing) groups += " " + to_string(group);
+  session.complain("warning: the restore point " + time_text(plan->point.time_ms) +
+                   " lacks these groups, which were unavailable:" + groups +
+                   ". The location has no earlier copy of them");
+  return true;
+}
+
+Result<continuous::Catalog> with_chosen_history(Result<continuous::Catalog> catalog,
+                                                const Arguments& arguments) {
+  if (catalog && arguments.has("epoch"))
+    MR_RETURN_IF_ERROR(catalog->select(arguments.text("epoch")));
+  return catalog;
+}
+
+bool has_other_history(const continuous::Catalog& catalog) {
+  return std::ranges::any_of(catalog.histories(), [&](const continuous::History& history) {
+    return history.name != catalog.adopted_history();
+  });
 }
 
 void OpenedPoint::begin_changes() {
@@ -326,9 +217,10 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   if (!is_continuous) return explain_backup_error(session, is_continuous.status());
   if (!*is_continuous) {
     const Exit exit = take(continuous::PointSource::open_saved(location));
-    if (exit != Exit::kOk || !at->moment) return exit;
+    if (exit != Exit::kOk || (!at->moment && !arguments.has("epoch"))) return exit;
     return session.refuse_usage(location.describe("") +
-                                " is from backup save, so it has only one state: leave out --at");
+                                " is from backup save, so it has only one state: leave out " +
+                                (at->moment ? "--at" : "--epoch"));
   }
   if (request.needs_at && !at->moment) {
     return session.refuse_usage(
@@ -342,14 +234,35 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
         "a relative time would choose another restore point in each run: with --continue or "
         "--again, give the time itself. backup status shows that of an unfinished restore");
   }
-  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  Result<continuous::Catalog> catalog =
+      with_chosen_history(continuous::Catalog::load(location), arguments);
   if (!catalog) return explain_backup_error(session, catalog.status());
   const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
+  uint64_t end_ms = at_ms && !is_repeated ? agent_end_ms(session, location) : UINT64_MAX;
+  if (at_ms && end_ms == UINT64_MAX && !continuous::means_newest(at->moment)) {
+    if (!await_later_point(session, arguments, location, *at, request.is_rollback, catalog))
+      end_ms = 0;
+    if (!catalog) return explain_backup_error(session, catalog.status());
+  }
+  backup::RestoreJournal journal(session.client());
+  if (const Status read = is_repeated ? journal.read() : Status::ok(); !read) {
+    return explain_backup_error(session, read);
+  }
   const Result<continuous::RestorePlan> plan =
-      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at)
-                  : continuous::plan_at(*catalog, at->moment, at->now_ms);
+      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at, end_ms, journal)
+                  : continuous::plan_at(*catalog, at->moment, at->now_ms, end_ms);
   if (!plan) return explain_backup_error(session, plan.status());
-  warn_if_ambiguous(session, *plan);
+  // A restore that is resumed keeps the copies that it has begun with.
+  const bool is_resumed =
+      arguments.has("continue") &&
+      std::ranges::any_of(journal.restores(), [&](const registry::RestoreRecord& each) {
+        return each.source.taken_ms == plan->point.time_ms;
+      });
+  if (request.has_groups && !arguments.has("partial") && !is_resumed) {
+    if (const Status checked = check_copies(*plan); !checked) {
+      return explain_backup_error(session, checked);
+    }
+  }
   // A rollback to a chosen time undoes a mistake, and an earlier recovery is of no concern to it.
   if (request.has_keys && !(request.is_rollback && at_ms)) {
     const Status checked =
@@ -357,6 +270,10 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
     if (!checked) return explain_backup_error(session, checked);
   }
   opened.at = continuous::moment_text(*catalog, plan->point);
+  if (has_other_history(*catalog)) {
+    opened.epoch_option = " --epoch " + catalog->selected_history();
+    session.complain("the restore point is from epoch " + catalog->selected_history());
+  }
   if (!arguments.has("dry-run")) {
     opened.hold.emplace(session.environment(), location, *plan,
                         [&session](const std::string& text) { session.complain(text); });
@@ -369,8 +286,6 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
     session.complain(groups_sentence(*plan));
     warn_of_missing_groups(session, plan);
   }
-  if (const std::string gap = gap_sentence(*catalog, at_ms.value_or(0)); !gap.empty())
-    session.complain(gap);
   return take(continuous::PointSource::open(
       session.environment(), location, *plan, request.span, temporary_directory(),
       [&](const std::string& text) { session.show_progress(text); }));

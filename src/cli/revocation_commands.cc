@@ -93,13 +93,20 @@ std::vector<Command> revocation_commands() {
        "Revokes a certificate in the whole cluster, and closes its connections.",
        {certificate},
        {{"note", "TEXT", "shown in the list; by default the certificate's common name"}},
-       run_security_revoke},
-      {"security revocations", "Lists the revoked certificates.", {}, {}, run_security_revocations},
+       run_security_revoke,
+       kShowsCluster},
+      {"security revocations",
+       "Lists the revoked certificates.",
+       {},
+       {},
+       run_security_revocations,
+       kShowsCluster},
       {"security reinstate",
        "Deletes a revocation, so that the certificate is accepted again.",
        {certificate},
        {},
-       run_security_reinstate},
+       run_security_reinstate,
+       kUsesCluster},
   };
 }
 

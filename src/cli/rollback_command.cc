@@ -1,14 +1,17 @@
 // backup rollback: returns some keys of a cluster that is in use to their state in a backup.
 
 #include <absl/strings/str_cat.h>
+#include <unistd.h>
 
+#include <array>
+#include <atomic>
 #include <utility>
 
 #include "backup/answers.h"
-#include "backup/retrying_client.h"
-#include "base/limits.h"
 #include "cli/continuous_commands.h"
+#include "cli/input.h"
 #include "cli/location.h"
+#include "cli/rollback_options.h"
 #include "cli/snapshot_use.h"
 #include "continuous/rollback.h"
 
@@ -17,56 +20,21 @@ namespace {
 
 using continuous::Difference;
 using continuous::RollbackCounts;
+using continuous::RollbackOptions;
+using continuous::RollbackSummary;
+using Existing = RollbackOptions::Existing;
 
-/// For one write: long enough for an election, a move or a slow disk.
-constexpr int64_t kRollbackPatienceNs = 300 * env::kSecond;
-
-/// What happens to the keys that the target already has.
-enum class ExistingKeys : uint8_t {
-  kReplace,
-  kKeep,
-  kRefuseOthers,  ///< Only keys that equal the backup may exist, as after an interruption.
-  kRefuseAll,
-};
+/// Clients cannot write the keys while the question waits for its reply.
+constexpr int64_t kQuestionSeconds = 60;
+/// For lifting the fence after a signal.
+constexpr unsigned kRollbackCleanupSeconds = 20;
 
 /// What differs between `backup rollback` and its older spelling, `backup restore --prefix`.
 struct RollbackSpelling {
-  ExistingKeys existing = ExistingKeys::kReplace;
-  const char* keep_flag = "--keep-existing";
+  bool replaces = true;
+  Existing existing = Existing::kAny;
   bool needs_at = true;
 };
-
-Result<continuous::RollbackOptions> read_rollback_options(const Arguments& arguments) {
-  const auto wrong = [](const char* text) { return Status(StatusCode::kInvalidArgument, text); };
-  const bool has_span = arguments.has("start") || arguments.has("end");
-  if (arguments.has("prefix") == has_span) {
-    return wrong("choose the keys either with --prefix, or with --start and --end");
-  }
-  if (has_span && arguments.has("to-prefix")) return wrong("--to-prefix needs --prefix");
-  // An unset variable in a script must not choose all keys.
-  for (const char* name : {"prefix", "to-prefix"}) {
-    if (arguments.has(name) && arguments.text(name).empty()) {
-      return wrong("the prefix is empty; to choose all keys, use backup rollback --start ''");
-    }
-  }
-  if (arguments.has("end") && arguments.text("end") <= arguments.text("start")) {
-    return wrong("--end must be greater than --start");
-  }
-  continuous::RollbackOptions options;
-  options.prefix = arguments.text("prefix");
-  options.new_prefix = arguments.text("to-prefix", options.prefix);
-  options.source = has_span ? backup::KeySpan{arguments.text("start"), arguments.text("end")}
-                            : backup::KeySpan::of_prefix(options.prefix);
-  if (arguments.has("include-expired")) options.revived_ttl_seconds = 0;
-  if (!arguments.has("ttl")) return options;
-  const uint64_t ttl_seconds = parse_number(arguments.text("ttl")).value_or(0);
-  if (!options.revived_ttl_seconds) return wrong("--ttl needs --include-expired");
-  if (ttl_seconds == 0 || ttl_seconds > limits::kTtlSecondsMax) {
-    return wrong("--ttl must be between 1 second and 365 days");
-  }
-  options.revived_ttl_seconds = ttl_seconds;
-  return options;
-}
 
 /// "create 3, overwrite 1 and delete 0 keys", with each verb in the form that the caller gives.
 std::string counts_text(const RollbackCounts& counts, bool replaces,
@@ -82,65 +50,54 @@ std::string counts_text(const RollbackCounts& counts, bool replaces,
   return text;
 }
 
-/// Returns Exit::kOk if the rollback may go ahead.
-Exit check_counts(Session& session, const RollbackCounts& found, const RollbackSpelling& spelling) {
-  const uint64_t others = found.changed + found.extra;
-  if ((spelling.existing == ExistingKeys::kRefuseAll && found.equal + others > 0) ||
-      (spelling.existing == ExistingKeys::kRefuseOthers && others > 0)) {
-    return session.fail(
-        Exit::kPrecondition,
-        absl::StrCat("the target already has ", found.equal + others, " keys, of which ",
-                     found.changed, " differ from the backup and ", found.extra,
-                     " are not in it. Add ", spelling.keep_flag, " to keep them and restore the ",
-                     found.missing,
-                     " missing keys, or --replace to make all keys equal to the backup"));
-  }
-  if (found.saved == 0) {
-    return session.fail(Exit::kNotFound,
-                        "the backup has none of these keys at that time, so nothing was changed: "
-                        "check the prefix and --at");
-  }
-  if (found.expired > 0) {
-    session.complain(absl::StrCat(found.expired,
-                                  " keys existed at that time, but their time to live has passed. "
-                                  "To bring them back too, add --include-expired"));
-  }
-  return Exit::kOk;
-}
-
 /// Follows "This will" or "This would".
-std::string rollback_plan(const RollbackCounts& found, const continuous::RollbackOptions& options) {
-  std::string plan =
-      counts_text(found, options.replaces, {"create", "overwrite", "delete", "keep"});
-  if (options.prefix != options.new_prefix) {
-    plan += ". A key " + printable(options.prefix) + "KEY becomes " +
-            printable(options.new_prefix) + "KEY";
+std::string rollback_plan(const RollbackCounts& found, const RollbackOptions& options) {
+  const continuous::RollbackScope& scope = options.scope;
+  std::string plan = counts_text(found, scope.replaces, {"create", "overwrite", "delete", "keep"});
+  if (scope.prefix != scope.new_prefix) {
+    plan +=
+        ". A key " + printable(scope.prefix) + "KEY becomes " + printable(scope.new_prefix) + "KEY";
   }
-  if (options.revived_ttl_seconds) {
-    const uint64_t ttl_seconds = *options.revived_ttl_seconds;
-    plan += ". Keys that have expired since come back " +
-            (ttl_seconds == 0 ? "without a time to live" : absl::StrCat("for ", ttl_seconds, " s"));
+  if (const std::optional<uint64_t> ttl_seconds = scope.revived_ttl_seconds) {
+    plan +=
+        ". Keys that have expired since come back " +
+        (*ttl_seconds == 0 ? "without a time to live" : absl::StrCat("for ", *ttl_seconds, " s"));
   }
-  return plan + ". No key becomes unavailable, so clients can see a partly restored state";
+  if (options.waives_undo) plan += ". It cannot be undone";
+  return plan + (options.is_live
+                     ? ". No key becomes unavailable, so clients can see a partly restored state"
+                     : ". Clients cannot write these keys until it ends, and cannot read them "
+                       "while they change");
 }
 
-Exit show_rollback(Session& session, const RollbackCounts& done, bool replaces,
-                   const std::string& how_to_repeat) {
-  session.show_progress("");
-  session.show(counts_text(done, replaces, {"created", "overwrote", "deleted", "kept"}) + "\n",
-               json::object{{"created", done.missing},
-                            {"overwritten", replaces ? done.changed : 0},
-                            {"deleted", replaces ? done.extra : 0},
-                            {"kept", done.equal + (replaces ? 0 : done.changed + done.extra)},
-                            {"expired", done.expired},
-                            {"locks", done.locks},
-                            {"raced", done.raced}});
-  if (done.raced == 0 || !replaces) return Exit::kOk;
+void mention_expired_keys(Session& session, const RollbackCounts& found) {
+  if (found.expired == 0) return;
+  session.complain(absl::StrCat(found.expired,
+                                " keys existed at that time, but their time to live has passed. "
+                                "To bring them back too, add --include-expired"));
+}
+
+Exit show_rollback(Session& session, const RollbackSummary& done, const RollbackOptions& options) {
+  const RollbackCounts& counts = done.counts;
+  const bool replaces = options.scope.replaces;
+  json::object document{{"created", counts.missing},
+                        {"overwritten", replaces ? counts.changed : 0},
+                        {"deleted", replaces ? counts.extra : 0},
+                        {"kept", counts.equal + (replaces ? 0 : counts.changed + counts.extra)},
+                        {"expired", counts.expired},
+                        {"locks", counts.locks},
+                        {"raced", done.raced}};
+  if (done.undo) document["undo"] = options.undo_command(*done.undo);
+  session.show(counts_text(counts, replaces, {"created", "overwrote", "deleted", "kept"}) + "\n",
+               document);
+  mention_expired_keys(session, counts);
+  if (done.raced == 0) return Exit::kOk;
   return session.fail(Exit::kUnhealthy,
                       absl::StrCat(done.raced,
                                    " of these keys were left as they are, because clients wrote "
-                                   "them meanwhile. To restore them too, stop those clients and ",
-                                   how_to_repeat));
+                                   "them after the plan was made. To restore them too, stop those "
+                                   "clients and run `",
+                                   options.command, "`"));
 }
 
 void show_difference(Session& session, Difference difference, std::string_view key) {
@@ -154,105 +111,174 @@ void show_difference(Session& session, Difference difference, std::string_view k
   session.show_item(item);
 }
 
-/// Statuses have no code for a refusal of the credentials, so this remembers the last response.
+/// Statuses have no code for a refusal of the credentials, so this notes one.
 class RefusalWatch final : public client::Client {
  public:
-  explicit RefusalWatch(client::Client& inner) : inner_(inner) {}
+  RefusalWatch(std::unique_ptr<client::Client> inner, std::atomic<bool>& is_refused)
+      : inner_(std::move(inner)), is_refused_(is_refused) {}
 
   Result<client::Response> call(client::Request request, client::BodySink sink) override {
-    Result<client::Response> response = inner_.call(std::move(request), std::move(sink));
-    is_refused = response && exit_of(response->status) == Exit::kNotAllowed;
+    Result<client::Response> response = inner_->call(std::move(request), std::move(sink));
+    if (response && exit_of(response->status) == Exit::kNotAllowed) is_refused_ = true;
     return response;
   }
 
-  bool is_refused = false;
+ private:
+  const std::unique_ptr<client::Client> inner_;
+  std::atomic<bool>& is_refused_;
+};
+
+/// One run of the command, once its restore point is open.
+class RollbackDialogue {
+ public:
+  RollbackDialogue(Session& session, const Arguments& arguments, storage::Storage& location,
+                   OpenedPoint& point, const RollbackOptions& options)
+      : session_(session),
+        arguments_(arguments),
+        point_(point),
+        options_(options),
+        clients_(session.environment(), session.access(), session.options().client,
+                 [this](auto&&... settings) -> std::unique_ptr<client::Client> {
+                   return std::make_unique<RefusalWatch>(
+                       client::make_client(std::forward<decltype(settings)>(settings)...),
+                       is_refused_);
+                 }),
+        rollback_(clients_, location, *point.source, options) {}
+
+  /// For a dry run, and where nobody can confirm the plan.
+  Exit preview() {
+    const bool is_dry = arguments_.has("dry-run");
+    const Result<RollbackCounts> found =
+        rollback_.preview([&](Difference difference, std::string_view key) {
+          if (is_dry) show_difference(session_, difference, key);
+        });
+    session_.flush();
+    if (!found) return fail(found.status());
+    session_.show_progress("");
+    mention_expired_keys(session_, *found);
+    const std::string plan = rollback_plan(*found, options_);
+    if (is_dry) return session_.fail(Exit::kOk, "nothing was changed. This would " + plan);
+    (void)session_.is_confirmed(arguments_, "This will " + plan + ".");
+    return Exit::kUsage;
+  }
+
+  Exit run() {
+    // Only one cleanup can exist, so this one also takes over the release of the restore point.
+    point_.release_at_signal.reset();
+    const ExitCleanup cleanup(
+        session_.environment(), [this] { stop(); }, kRollbackCleanupSeconds);
+    const Result<RollbackSummary> done =
+        rollback_.run([this](const RollbackSummary& plan) { return confirm(plan); });
+    session_.show_progress("");
+    if (done ? done->raced > 0 : rollback_.may_have_written()) point_.begin_changes();
+    return done ? show_rollback(session_, *done, options_) : fail(done.status());
+  }
 
  private:
-  client::Client& inner_;
+  bool confirm(const RollbackSummary& plan) {
+    session_.show_progress("");
+    if (plan.undo) {
+      session_.complain("to undo this rollback, run: " + options_.undo_command(*plan.undo));
+    }
+    const std::string question = "This will " + rollback_plan(plan.counts, options_) + ".";
+    if (options_.is_live || arguments_.has("yes")) {
+      return session_.is_confirmed(arguments_, question);
+    }
+    env::Environment& env = session_.environment();
+    const std::unique_ptr<env::Executor> timer = env.start_executor("question");
+    timer->run_and_wait([&] {
+      timer->run_at(env.clock().now() + kQuestionSeconds * env::kSecond, [this] {
+        session_.complain(absl::StrCat("there was no reply within ", kQuestionSeconds, " seconds"));
+        clean_up_and_exit(static_cast<int>(Exit::kUsage));
+      });
+    });
+    const bool is_confirmed = session_.is_confirmed(
+        arguments_, absl::StrCat(question, " They are fenced now, so reply within ",
+                                 kQuestionSeconds, " seconds."));
+    timer->stop();
+    return is_confirmed;
+  }
+
+  /// Runs while the process exits, where Session::complain() would block.
+  void stop() {
+    const std::string left = rollback_.abandon();
+    std::fprintf(stderr, "multiraftctl: the rollback has stopped. %s\n",
+                 printable_message(left).c_str());
+    if (!rollback_.may_have_written()) point_.finish();
+  }
+
+  Exit fail(const Status& status) {
+    const Exit exit = explain_backup_error(session_, status);
+    if (status.code() == StatusCode::kCancelled) return Exit::kUsage;
+    if (is_refused_ && status.code() == StatusCode::kInvalidArgument) {
+      // The node names only the role of the request that it refused, which may have been a read.
+      const std::string& prefix = options_.scope.new_prefix;
+      return session_.fail(Exit::kNotAllowed,
+                           "this rollback needs the role writer for " +
+                               (prefix.empty() ? "these keys" : "the prefix " + printable(prefix)));
+    }
+    return rollback_.may_have_written() ? Exit::kUnknown : exit;
+  }
+
+  Session& session_;
+  const Arguments& arguments_;
+  OpenedPoint& point_;
+  const RollbackOptions& options_;
+  std::atomic<bool> is_refused_{false};
+  backup::Clients clients_;
+  continuous::Rollback rollback_;
 };
 
 Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpelling& spelling) {
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  Result<continuous::RollbackOptions> options = read_rollback_options(arguments);
+  Result<RollbackOptions> options = read_rollback_options(arguments, spelling.replaces);
   if (!options) return session.refuse_usage(options.status().message());
+  const auto undo_to = open_undo_location(session.environment(), arguments);
+  if (!undo_to) return session.refuse_usage(undo_to.status().message());
   if (!require_sharded_keyspace(session, "a rollback")) return Exit::kUsage;
-  const bool replaces = options->replaces = spelling.existing == ExistingKeys::kReplace;
-  options->progress = [&](const std::string& text) { session.show_progress(text); };
-  RefusalWatch watch(session.client());
-  const auto fail = [&](const Status& status) {
-    const Exit exit = explain_backup_error(session, status);
-    if (!watch.is_refused) return exit;
-    // The node names only the role of the request that it refused, which may have been a read.
-    const std::string& prefix = options->new_prefix;
-    return session.fail(Exit::kNotAllowed,
-                        "this rollback needs the role writer for " +
-                            (prefix.empty() ? "these keys" : "the prefix " + printable(prefix)));
-  };
+  if (arguments.has("allow-empty") && !spelling.replaces) {
+    return session.refuse_usage("--allow-empty has no effect, because this command deletes no key");
+  }
   // A user who has mistyped the endpoint should not have to wait.
-  const Result<ClusterId> cluster = backup::ask_cluster(session.client());
-  if (cluster.status().code() == StatusCode::kUnavailable) return fail(cluster.status());
+  const Status reached = backup::ask_cluster(session.client()).status();
+  if (reached.code() == StatusCode::kUnavailable) return explain_backup_error(session, reached);
   OpenedPoint point;
   const PointRequest request{.is_rollback = true,
-                             .span = options->source,
+                             .span = options->scope.source,
                              .has_groups = false,
                              .needs_at = spelling.needs_at};
   const Exit opened = open_restore_point(session, arguments, **location, request, point);
   if (opened != Exit::kOk) return opened;
-  continuous::PointSource* const source = point.source.get();
-  if (!source->archive().undecided.empty() && !arguments.has("partial")) {
-    return session.fail(Exit::kPrecondition, source->describe() +
+  if (!point.source->archive().undecided.empty() && !arguments.has("partial")) {
+    return session.fail(Exit::kPrecondition, point.source->describe() +
                                                  " is a partial backup that may lack the last "
                                                  "transactions. To use it anyway, add --partial");
   }
 
-  backup::RetryingClient client(watch, session.environment(), kRollbackPatienceNs);
-  continuous::Rollback rollback(session.environment(), client, *source, *options);
-  const bool is_dry = arguments.has("dry-run");
-  const Result<RollbackCounts> found =
-      rollback.compare([&](Difference difference, std::string_view key) {
-        if (is_dry && (replaces || difference == Difference::kMissing)) {
-          show_difference(session, difference, key);
-        }
-      });
-  session.flush();
-  if (!found) return fail(found.status());
-  session.show_progress("");
-  if (const Exit exit = check_counts(session, *found, spelling); exit != Exit::kOk) return exit;
-  const std::string plan = rollback_plan(*found, *options);
-  if (is_dry) return session.fail(Exit::kOk, "nothing was changed. This would " + plan);
-  const std::string target = cluster && *cluster != source->archive().cluster
-                                 ? "In a cluster other than the saved one, this will "
-                                 : "This will ";
-  if (!session.is_confirmed(arguments, target + plan + ".")) return Exit::kUsage;
-
+  options->existing = spelling.existing;
+  options->is_continuous = !point.at.empty();
+  options->undo_to = undo_to->get();
+  options->temporary_directory = temporary_directory();
+  options->progress = [&](const std::string& text) { session.show_progress(text); };
   // A relative time, or none, would choose a later point, which may have the mistake.
-  std::string how_to_repeat = "run the command again";
-  if (!point.at.empty()) how_to_repeat += " with --at " + point.at;
-  if (spelling.existing == ExistingKeys::kRefuseAll) {
-    how_to_repeat += point.at.empty() ? " with --continue" : " and --continue";
-  }
-  point.begin_changes();
-  const Result<RollbackCounts> done = rollback.apply();
-  if (done && (done->raced == 0 || !replaces)) point.finish();
-  if (done) return show_rollback(session, *done, replaces, how_to_repeat);
-  return fail(
-      {done.status().code(), done.status().message() +
-                                 ". Some keys may have been restored. When the cause is fixed, " +
-                                 how_to_repeat});
+  options->command = repeating_command(
+      arguments, options->scope, point.at.empty() ? "" : " --at " + point.at + point.epoch_option);
+  options->undo_command = [&](const continuous::Undo& undo) {
+    return undoing_command(arguments, undo);
+  };
+  RollbackDialogue dialogue(session, arguments, **location, point, *options);
+  const bool can_be_confirmed = arguments.has("yes") || isatty(STDIN_FILENO) != 0;
+  return arguments.has("dry-run") || !can_be_confirmed ? dialogue.preview() : dialogue.run();
 }
 
 Exit run_rollback(Session& session, const Arguments& arguments) {
-  if (arguments.has("keep-existing") && arguments.has("replace")) {
-    return session.refuse_usage("choose either --keep-existing or --replace");
-  }
-  RollbackSpelling spelling;
+  if (arguments.has("keep-existing")) return roll_back(session, arguments, {.replaces = false});
   // A mistyped --to-prefix must not delete the keys of an unrelated prefix.
   if (arguments.has("to-prefix") && !arguments.has("replace")) {
-    spelling.existing = ExistingKeys::kRefuseOthers;
+    return roll_back(session, arguments, {.replaces = false, .existing = Existing::kOnlyEqual});
   }
-  if (arguments.has("keep-existing")) spelling.existing = ExistingKeys::kKeep;
-  return roll_back(session, arguments, spelling);
+  return roll_back(session, arguments, {});
 }
 
 }  // namespace
@@ -262,23 +288,25 @@ bool is_spelled_rollback(const Arguments& arguments) {
 }
 
 Exit run_spelled_rollback(Session& session, const Arguments& arguments) {
-  if (arguments.has("only")) {
+  for (const char* name : {"only", "again", "parallel"}) {
+    if (!arguments.has(name)) continue;
     return session.refuse_usage(
-        "--only cannot be combined with --prefix, --to-prefix or --replace");
+        absl::StrCat("--", name, " cannot be combined with --prefix, --to-prefix or --replace"));
   }
-  RollbackSpelling spelling{ExistingKeys::kRefuseAll, "--continue", /*needs_at=*/false};
-  if (arguments.has("continue") || arguments.has("again")) spelling.existing = ExistingKeys::kKeep;
-  if (arguments.has("replace")) spelling.existing = ExistingKeys::kReplace;
-  return roll_back(session, arguments, spelling);
+  const bool replaces = arguments.has("replace");
+  const bool keeps = replaces || arguments.has("merge");
+  return roll_back(session, arguments,
+                   {replaces, keeps ? Existing::kAny : Existing::kNone, /*needs_at=*/false});
 }
 
 Command rollback_command() {
   return {
       "backup rollback",
-      "Undoes a mistake: returns some keys to their state in a backup, while clients use them.",
+      "Undoes a mistake: returns some keys of a cluster in use to their state in a backup.",
       {kLocation},
-      location_options(
+      location_options(with_rollback_options(
           {kAtOption,
+           kEpochOption,
            {"prefix", "PREFIX", "the keys with this prefix"},
            {"start", "KEY", "the keys at or after this key"},
            {"end", "KEY", "the keys before this key"},
@@ -287,10 +315,18 @@ Command rollback_command() {
            {"replace", "", "with --to-prefix: overwrite and delete the keys that are there"},
            {"include-expired", "", "also bring back keys that have expired since that time"},
            {"ttl", "SECONDS", "with --include-expired: their new time to live; by default none"},
+           {"allow-empty", "", "delete all these keys if the backup has none of them"},
+           {"other-cluster", "", "accept a backup of another cluster or epoch"},
            {"partial", "", "accept a partial backup that may lack the last transactions"},
-           {"dry-run", "", "list the keys that would change, but change nothing"},
-           {"yes", "", "do not ask for confirmation"}}),
-      run_rollback};
+           {"continue", "", "take over the fence of an interrupted rollback, to finish or undo it"},
+           {"dry-run", "", "list the keys that would change, but fence and change nothing"},
+           {"yes", "", "do not ask for confirmation"}})),
+      run_rollback,
+      kShowsCluster,
+      with_rollback_rules(
+          {excludes("keep-existing", {"replace"}),
+           needs("replace", {"to-prefix"}, "a rollback in place always replaces the keys"),
+           needs("ttl", {"include-expired"})})};
 }
 
 }  // namespace multiraft::cli

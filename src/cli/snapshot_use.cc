@@ -16,6 +16,20 @@ Result<backup::KeySpan> span_in(const Arguments& arguments) {
   return backup::KeySpan{arguments.text("start"), arguments.text("end")};
 }
 
+bool explain_wildcard(Session& session, const std::string& prefix) {
+  if (!prefix.ends_with('*')) return false;
+  const json::value page =
+      session.peek(session.keyspace() + "/kv?limit=1&keys_only=true&prefix_base64=" +
+                   encode_base64(prefix, Base64::kUrl));
+  const json::array* const items = find_list(page, "items");
+  if (items == nullptr || !items->empty() || find_field(page, "next_page_token") != nullptr)
+    return false;
+  session.complain("no key begins with \"" + printable(prefix) +
+                   "\": the * is part of the prefix, and is no wildcard. For all keys that begin "
+                   "with the text before it, leave it out");
+  return true;
+}
+
 json::value with_keys_text(json::value item) {
   if (!item.is_object()) return item;
   const std::string prefix = bytes_in(item, "prefix");

@@ -16,6 +16,8 @@ inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
 
 /// From PREFIX, or --start and --end. kInvalidArgument if both are given.
 Result<backup::KeySpan> span_in(const Arguments& arguments);
+/// Complains, and returns true, if the prefix ends with a star and no key begins with it.
+bool explain_wildcard(Session& session, const std::string& prefix);
 /// True if the text is evidently the id of a snapshot (docs/formats/watch.md), and not a prefix.
 bool looks_like_snapshot_id(std::string_view text);
 /// Adds the field "keys" to a feed or a snapshot, for tables.

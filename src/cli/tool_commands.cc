@@ -38,9 +38,10 @@ std::vector<Command> tool_commands() {
        "Prints a shell script for command completion.",
        {{"SHELL", "bash, zsh or fish"}},
        {},
-       run_completion},
-      {"man", "Prints the manual page, for man -l.", {}, {}, run_man},
-      {"version", "Prints the version of multiraftctl.", {}, {}, run_version},
+       run_completion,
+       kUsesNothing},
+      {"man", "Prints the manual page, for man -l.", {}, {}, run_man, kUsesNothing},
+      {"version", "Prints the version of multiraftctl.", {}, {}, run_version, kUsesOutput},
   };
 }
 
@@ -48,11 +49,11 @@ const std::vector<Command>& commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> list;
     for (auto part :
-         {key_commands(), snapshot_commands(), feed_commands(), lock_commands(), cluster_commands(),
-          group_commands(), change_commands(), range_commands(), placement_commands(),
-          watch_commands(), backup_commands(), backup_record_commands(), user_commands(),
-          unsafe_commands(), set_aside_commands(), security_commands(), revocation_commands(),
-          bench_commands(), tool_commands()}) {
+         {key_commands(),       snapshot_commands(),   feed_commands(),   lock_commands(),
+          cluster_commands(),   group_commands(),      change_commands(), range_commands(),
+          placement_commands(), watch_commands(),      backup_commands(), backup_record_commands(),
+          fence_commands(),     user_commands(),       unsafe_commands(), set_aside_commands(),
+          security_commands(),  revocation_commands(), bench_commands(),  tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

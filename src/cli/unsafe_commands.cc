@@ -61,7 +61,8 @@ void warn_if_provisional(Session& session, const json::value& plan) {
 /// Says what the table of the recovered groups does not. `began_ms` is a time before the recovery.
 void explain_losses(Session& session, const json::value& answer, bool removes, uint64_t began_ms) {
   // A follower soon saves the state that the recovery has left.
-  const std::string at = ". For a continuous backup, add --at " + continuous::time_text(began_ms);
+  const std::string at = ". For a continuous backup, add --at " + continuous::time_text(began_ms) +
+                         ", or the point before it if that time is in a gap";
   const json::value* survivor = find_field(answer, "registry_survivor");
   if (survivor != nullptr) {
     session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
@@ -151,6 +152,33 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
   return Exit::kOk;
 }
 
+/// What the user agrees to in a plan. Terms and indexes advance while the question is open.
+json::array essence_of(const json::value& plan) {
+  json::array essence;
+  for (const json::value& group : list_in(plan, "groups")) {
+    for (const char* name : {"id", "survivor", "keys", "nodes"}) {
+      if (const json::value* field = find_field(group, name)) essence.push_back(*field);
+    }
+  }
+  for (const char* name :
+       {"gone", "emptied", "refilled", "inherited", "silent", "holes", "overlaps"}) {
+    essence.push_back(list_in(plan, name));
+  }
+  return essence;
+}
+
+/// The cluster makes its plan again when it acts, and a question can stay open for a long time.
+Exit confirm_plan(Session& session, const Arguments& arguments, const std::string& consequences,
+                  const Answer& planned, client::Request dry_run) {
+  if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
+  if (arguments.has("yes")) return Exit::kOk;
+  const Answer again = session.read(std::move(dry_run));
+  if (!again || essence_of(again.json()) == essence_of(planned.json())) return again.exit;
+  return session.fail(Exit::kPrecondition,
+                      "nothing was changed, because the cluster has changed since this plan was "
+                      "made. Run the command again to see the new plan");
+}
+
 const std::vector<Column> kRecoveredColumns = {{"GROUP", "id"},       {"FROM NODE", "survivor"},
                                                {"TERM", "last_term"}, {"INDEX", "last_index"},
                                                {"LOST", "lost"},      {"LEADER", "has_leader"}};
@@ -183,7 +211,9 @@ Exit run_recover(Session& session, const Arguments& arguments) {
       " groups continue with the copies that are left. Writes that only the lost nodes had are "
       "missing from then on, including acknowledged writes. Never start these nodes again while "
       "the others cannot be reached.";
-  if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
+  const Exit confirmed =
+      confirm_plan(session, arguments, consequences, planned, recovery_request(*lost, true, false));
+  if (confirmed != Exit::kOk) return confirmed;
   const Answer recovered = session.call(recovery_request(*lost, false, removes));
   if (!recovered) return recovered.exit;
   json::value total = recovered.json();
@@ -200,16 +230,14 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   return exit;
 }
 
-Answer rebuild(Session& session, bool dry_run) {
-  client::Request request =
-      make_request("POST", "/v1/unsafe/rebuild-registry", json::object{{"dry_run", dry_run}});
-  return dry_run ? session.read(std::move(request)) : session.call(std::move(request));
+client::Request rebuild_request(bool dry_run) {
+  return make_request("POST", "/v1/unsafe/rebuild-registry", json::object{{"dry_run", dry_run}});
 }
 
 Exit run_rebuild(Session& session, const Arguments& arguments) {
   const std::vector<Column> columns = {
       {"GROUP", "id"}, {"VERSION", "version"}, {"KEYS", "keys"}, {"NODES", "nodes"}};
-  const Answer planned = rebuild(session, true);
+  const Answer planned = session.read(rebuild_request(true));
   if (!planned) return planned.exit;
   const json::value plan = planned.json();
   const auto warn = [&](const char* field, const char* what) {
@@ -226,8 +254,9 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
   const std::string consequences = std::to_string(groups) +
                                    " groups are entered in the registry as shown." +
                                    (fills ? " Keys of which no node has a copy start empty." : "");
-  if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
-  return rebuild(session, false).exit;
+  const Exit confirmed =
+      confirm_plan(session, arguments, consequences, planned, rebuild_request(true));
+  return confirmed == Exit::kOk ? session.call(rebuild_request(false)).exit : confirmed;
 }
 
 }  // namespace
@@ -242,13 +271,15 @@ std::vector<Command> unsafe_commands() {
          "keep the lost nodes as members, so that they receive the data again if they return"},
         {"dry-run", "", "only show what would be done"},
         {"yes", "", "do not ask for confirmation"}},
-       run_recover},
+       run_recover,
+       kShowsCluster},
       {"unsafe rebuild-registry",
        "Adds to the registry the groups and ranges that only their replicas know.",
        {},
        {{"dry-run", "", "only show what would be done"},
         {"yes", "", "do not ask for confirmation"}},
-       run_rebuild},
+       run_rebuild,
+       kShowsCluster},
   };
 }
 

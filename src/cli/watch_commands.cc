@@ -227,13 +227,15 @@ std::vector<Command> watch_commands() {
        {},
        {{"interval", "SECONDS", "time between updates (default: 2)"},
         {"count", "N", "exit after this many updates"}},
-       run_top},
+       run_top,
+       kShowsCluster},
       {"events",
        "Lists the events in the event log of one node.",
        {},
        {{"since", "ID", "only events after this one"},
         {"watch", "", "keep printing new events until interrupted"}},
-       run_events},
+       run_events,
+       kShowsCluster},
   };
 }
 

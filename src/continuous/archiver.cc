@@ -24,7 +24,9 @@ Archiver::Archiver(Workplace& place, backup::SnapshotHolder& snapshots)
                  {.keep_ms = static_cast<uint64_t>(place.options.keep_ns / env::kMillisecond),
                   .confirm_turn = [this] { return prepare_removal(); },
                   .log = place.options.log}),
+      planner_(place.options),
       groups_(place),
+      scrubber_(place),
       bases_(place.env, "backup-bases", [this] { return save_base_if_due(); }),
       checks_(place.env, "backup-checks", [this] { return check_if_due(); }) {}
 
@@ -42,19 +44,16 @@ Archiver::~Archiver() {
 void Archiver::start(const Catalog& catalog) {
   apply_retention(catalog, {});
   const MutexLock lock(mutex_);
-  check_at_ = clock_.now() + retention_.interval_ns();
+  planner_.schedule_check(clock_.now() + retention_.interval_ns());
   checks_.wake();
   bases_.wake();
 }
 
 void Archiver::note_point(const Point& point) {
   const MutexLock lock(mutex_);
-  const bool has_fallen = tip_ && point.time_ms <= tip_->time_ms;
-  if (has_fallen || (!tip_ && chain_ == Chain::kUnchecked)) request_check();
-  tip_ = point;
-  if (point.number == 0) return;
-  newest_ms_ = point.time_ms;
-  if (chain_ != Chain::kRestorable) return;
+  const bool extends_period = planner_.note_point(point, clock_.now());
+  wake_due_check();
+  if (!extends_period) return;
   place_.reporter.update([&](Report& report) {
     if (!report.period || report.period->newest_ms == 0) return;
     report.period->newest_ms = point.time_ms;
@@ -62,19 +61,22 @@ void Archiver::note_point(const Point& point) {
   });
 }
 
+void Archiver::note_gap() {
+  const MutexLock lock(mutex_);
+  planner_.schedule_check(clock_.now());
+  checks_.wake();
+}
+
 void Archiver::lose_chain() {
   const MutexLock lock(mutex_);
-  ++changes_;
-  chain_ = Chain::kBroken;
-  tip_.reset();
-  newest_ms_ = 0;
-  request_check();
+  planner_.lose_chain(clock_.now());
+  wake_due_check();
   bases_.wake();
 }
 
 bool Archiver::is_restorable() {
   const MutexLock lock(mutex_);
-  return tip_ && chain_ != Chain::kBroken;
+  return planner_.is_restorable();
 }
 
 bool Archiver::wants_snapshot(int64_t timeout_ns) {
@@ -94,7 +96,7 @@ void Archiver::serve_snapshot(BeginBase begin) {
   backup::MaybeFailure failure = begin(request->base, request->snapshot);
   const MutexLock lock(mutex_);
   request->failure = std::move(failure);
-  request->segment = tip_ ? tip_->segment : RunId();
+  request->segment = planner_.tip() ? planner_.tip()->segment : RunId();
   request->is_served = true;
   changed_.notify_all();
 }
@@ -117,21 +119,21 @@ env::MonotonicTime Archiver::save_base_if_due() {
   std::optional<Reason> reason;
   {
     const MutexLock lock(mutex_);
-    const bool is_requested = record.wants_base() && record.base_requests > requests_served_;
-    if (is_requested || (base_due_at_ && began >= *base_due_at_)) reason = Reason::kSchedule;
-    if (chain_ == Chain::kBroken || is_base_lost_) reason = Reason::kRepair;
-    if (is_requested && record.base_requests > requests_attempted_) reason = Reason::kRequest;
-    if (chain_ == Chain::kUnchecked) reason.reset();
+    reason = planner_.reason_for_base(record, began);
+    if (!reason || !place_.pacing.allows(*reason, began) || !place_.clients.check_running()) {
+      return began + kBasePollNs;
+    }
+    planner_.begin_base(record, began);
   }
-  if (!reason || !place_.pacing.allows(*reason, began) || !place_.clients.check_running()) {
-    return began + kBasePollNs;
-  }
-  requests_attempted_ = record.base_requests;
   SnapshotRequest request;
   const Status saved = save_base(request);
   snapshots_.release();
   place_.end_saving(base_directory(request.base));
-  if (!place_.clients.check_running()) return began + kBasePollNs;
+  if (!place_.clients.check_running()) {
+    const MutexLock lock(mutex_);
+    planner_.end_base(/*is_saved=*/false, clock_.now());
+    return began + kBasePollNs;
+  }
 
   const bool has_uploaded = request.is_served && !request.failure;
   const Outcome failure = has_uploaded ? Outcome::kFailed : Outcome::kFailedBeforeRanges;
@@ -147,17 +149,9 @@ env::MonotonicTime Archiver::save_base_if_due() {
   }
   const MutexLock lock(mutex_);
   // Without a stream, only the base can show that this follower gets anywhere.
-  if (!tip_) place_.reporter.note_write(result);
-  if (saved) {
-    ++changes_;
-    if (chain_ == Chain::kBroken && tip_) chain_ = Chain::kUnchecked;
-    base_ = request.base;
-    is_base_lost_ = false;
-    base_due_at_ = began + place_.options.base_every_ns;
-    requests_served_ = requests_attempted_;
-  }
-  // This also removes the files of an attempt that has failed.
-  if (request.base != RunId()) request_check();
+  if (!planner_.tip()) place_.reporter.note_write(result);
+  planner_.end_base(saved.is_ok(), clock_.now());
+  wake_due_check();
   return clock_.now();
 }
 
@@ -165,16 +159,15 @@ Status Archiver::save_base(SnapshotRequest& request) {
   const Result<uint64_t> now_ms = place_.confirm_turn();
   if (!now_ms) return now_ms.status();
   const Record record = place_.reporter.record();
-  requests_attempted_ = record.base_requests;
   const Result<RunId> id = place_.next_id(*now_ms);
   if (!id) return id.status();
   request.base = *id;
   const std::string directory = base_directory(*id);
   place_.begin_saving(directory);
-  if (record.is_damaged()) {
+  {
     const MutexLock lock(mutex_);
-    if (record.base_requests > requests_served_) first_trusted_ = *id;
-    request_check();
+    planner_.name_base(*id, record, clock_.now());
+    wake_due_check();
   }
   backup::Saver::Options saving;
   // One group that is down must not leave all keys without a backup.

@@ -1,75 +1,94 @@
 // The archiver's checks of the location, from which all claims of the record come.
 
-#include <algorithm>
 #include <utility>
 
 #include "continuous/archiver.h"
 #include "continuous/damage.h"
+#include "continuous/point_choice.h"
 
 namespace multiraft::continuous {
 namespace {
 
-/// The times of two nodes may differ by this much without a new base.
-constexpr uint64_t kBaseLeadMsMax = 60'000;
-
-int64_t sample_interval_ns(const FollowOptions& options) {
-  return static_cast<int64_t>(std::clamp<uint64_t>(options.max_age_seconds / 5, 1, 60)) *
-         env::kSecond;
+/// After --adopt-epoch, the points of the former histories stay until they expire. A period without
+/// them would tell health that they are lost. As within one history, damage ends the period, so it
+/// leaves out all points before it.
+void add_former_histories(const Catalog& catalog, std::vector<Point>& points,
+                          std::vector<Gap>& gaps) {
+  const std::vector<History> histories = catalog.histories();
+  if (histories.empty() || (histories.size() == 1 && !points.empty())) return;
+  if (points != catalog.restore_points()) return;
+  Catalog former = catalog;
+  for (auto history = histories.rbegin(); history != histories.rend(); ++history) {
+    if (history->name == catalog.selected_history() || !former.select(history->name)) continue;
+    const std::vector<Point> earlier = intact_points(former);
+    if (earlier.empty()) return;
+    if (former.segments().at(earlier.back().segment).is_fork) continue;
+    if (!points.empty()) {
+      if (earlier.back().segment > points.front().segment) continue;
+      const Gap between{earlier.back().time_ms, points.front().time_ms};
+      if (between.from_ms < between.until_ms) gaps.insert(gaps.begin(), between);
+    }
+    const std::vector<Gap> within = reported_gaps(former, 0);
+    gaps.insert(gaps.begin(), within.begin(), within.end());
+    points.insert(points.begin(), earlier.begin(), earlier.end());
+    if (earlier != former.restore_points()) return;
+  }
 }
 
 }  // namespace
 
-void Archiver::request_check() {
-  check_at_ = clock_.now();
-  checks_.wake();
+void Archiver::wake_due_check() {
+  if (planner_.is_check_due(clock_.now())) checks_.wake();
 }
 
 env::MonotonicTime Archiver::check_if_due() {
-  const env::MonotonicTime now = clock_.now();
-  const int64_t sample_ns = sample_interval_ns(place_.options);
-  bool is_due = false;
-  std::optional<Point> tip;
-  const uint64_t verified_ms = place_.reporter.record().verified_ms;
+  using Check = ChainPlanner::Check;
+  const Record record = place_.reporter.record();
+  Check state = Check::kIdle;
   {
     const MutexLock lock(mutex_);
-    is_due = std::exchange(verified_ms_, verified_ms) != verified_ms || now >= check_at_;
-    if (chain_ == Chain::kRestorable) tip = tip_;
+    state = planner_.next_check(record, clock_.now());
   }
-  if (!is_due && now >= sample_at_) {
-    // The stream reports a storage that fails.
-    if (place_.check_identity() && tip) {
-      const Result<bool> has_changed = sampler_.has_changed(place_.storage, *tip);
-      is_due = has_changed && *has_changed;
-    }
-    sample_at_ = clock_.now() + sample_ns;
-  }
-  Status checked;
-  if (is_due) {
-    checked = check();
+  if (state == Check::kSampling) state = sample();
+  if (state == Check::kDue) {
+    const Status checked = check();
     const Status error(checked.code(), "cannot check the location: " + checked.message());
     if (place_.reporter.note_result(Duty::kChecks, checked ? checked : error)) {
       place_.options.log(error.message());
     }
-    sample_at_ = clock_.now() + sample_ns;
+    const MutexLock lock(mutex_);
+    planner_.end_check(checked.is_ok(), clock_.now());
   }
   const MutexLock lock(mutex_);
-  if (!checked) check_at_ = clock_.now() + std::min(sample_ns, 5 * env::kSecond);
-  return std::min(check_at_, sample_at_);
+  return planner_.next_check_at();
+}
+
+ChainPlanner::Check Archiver::sample() {
+  std::optional<Point> tip;
+  {
+    const MutexLock lock(mutex_);
+    if (planner_.chain() == ChainPlanner::Chain::kRestorable) tip = planner_.tip();
+  }
+  Result<bool> has_changed = false;
+  // The stream reports a storage that fails.
+  if (place_.check_identity() && tip) has_changed = sampler_.has_changed(place_.storage, *tip);
+  const MutexLock lock(mutex_);
+  return planner_.end_sample(has_changed && *has_changed, clock_.now());
 }
 
 Status Archiver::check() {
   Before before;
   {
     const MutexLock lock(mutex_);
-    before = {tip_, changes_, requests_served_};
-    check_at_ = clock_.now() + retention_.interval_ns();
+    before = planner_.begin_check(clock_.now() + retention_.interval_ns());
   }
   MR_RETURN_IF_ERROR(place_.check_identity());
   mark_named_files(place_.storage, place_.reporter.record().verify_error);
   place_.forget_saved();
-  Result<Catalog> catalog = Catalog::load(place_.storage);
+  Result<Catalog> catalog = Catalog::load(place_.storage, {}, &place_.env);
   // A file that could not be read for a moment must not cost a base, or raise an alert.
-  if (catalog && !catalog->problems().empty()) catalog = Catalog::load(place_.storage);
+  if (catalog && !catalog->problems().empty())
+    catalog = Catalog::load(place_.storage, {}, &place_.env);
   if (!catalog) return catalog.status();
   MR_RETURN_IF_ERROR(place_.check_identity());
   MR_RETURN_IF_ERROR(place_.confirm_turn().status());
@@ -102,36 +121,28 @@ Status Archiver::judge(const Catalog& catalog, const Point& tip) {
   MR_RETURN_IF_ERROR(catalog.check_chain(tip));
   const RunId base = catalog.plan_for(tip, 0).base;
   const MutexLock lock(mutex_);
-  if (base >= first_trusted_) return Status::ok();
+  if (planner_.trusts(base)) return Status::ok();
   return {StatusCode::kCorruption, "backup verify has found damage"};
 }
 
 void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
   if (!before.tip) return;
   Status verdict = judge(catalog, *before.tip);
-  std::optional<RestorePlan> plan;
-  if (verdict) plan = catalog.plan_for(*before.tip, UINT64_MAX);
-  if (plan) sampler_.expect(catalog, *plan);
+  std::optional<ChainPlanner::FoundBase> found;
+  if (verdict) {
+    const RestorePlan plan = catalog.plan_for(*before.tip, UINT64_MAX);
+    sampler_.expect(catalog, plan);
+    found = ChainPlanner::FoundBase{plan.base, plan.base_ms};
+  }
   const uint64_t now_ms = place_.reporter.last_time_ms();
   {
     const MutexLock lock(mutex_);
-    if (before.changes != changes_) return;
-    const bool was_broken = chain_ == Chain::kBroken;
-    chain_ = plan ? Chain::kRestorable : Chain::kBroken;
+    const ChainPlanner::Verdict news = planner_.take_verdict(before, found, clock_.now(), now_ms);
+    if (news == ChainPlanner::Verdict::kNoNews) return;
     bases_.wake();
-    if (!plan && was_broken) return;
-    is_base_lost_ = plan && plan->base < base_;
-    if (is_base_lost_) {
-      verdict = Status(StatusCode::kCorruption,
-                       place_.storage.describe(base_directory(base_)) + " is incomplete");
-    } else if (plan) {
-      base_ = plan->base;
-      // Only a new turn has to learn the age of the base from the time of day.
-      const uint64_t age_ms = std::max(now_ms, plan->base_ms) - plan->base_ms;
-      const auto every_ms = static_cast<uint64_t>(place_.options.base_every_ns / env::kMillisecond);
-      const auto left_ms = static_cast<int64_t>(every_ms - std::min(age_ms, every_ms));
-      if (!base_due_at_) base_due_at_ = clock_.now() + left_ms * env::kMillisecond;
-      if (plan->base_ms > before.tip->time_ms + kBaseLeadMsMax) base_due_at_ = clock_.now();
+    if (news == ChainPlanner::Verdict::kBaseLost) {
+      const std::string base = place_.storage.describe(base_directory(planner_.newest_base()));
+      verdict = Status(StatusCode::kCorruption, base + " is incomplete");
     }
   }
   const Status error(verdict.code(), "a new base is needed, because " + verdict.message());
@@ -145,33 +156,20 @@ void Archiver::report_contents(const Catalog& catalog, const Before& before, uin
   std::optional<RestorePlan> plan;
   if (!points.empty()) plan = catalog.plan_for(points.back(), UINT64_MAX);
   groups_.take_stock(catalog, plan ? &*plan : nullptr, now_ms);
+  if (plan) scrubber_.take_stock(catalog);
+  std::vector<Gap> gaps = reported_gaps(catalog, 0);
+  add_former_histories(catalog, points, gaps);
 
   const Record record = place_.reporter.record();
   const uint64_t keep_ms = place_.keep_ms;
   const MutexLock lock(mutex_);
-  // The record remembers across restarts where the points after unmarked damage begin.
-  const uint64_t floor_ms = record.verify_error.empty() ? 0 : record.period.oldest_ms;
-  const bool has_later = !points.empty() && points.back().time_ms >= floor_ms;
-  std::erase_if(points, [&, trusted = first_trusted_](const Point& point) {
-    return point.segment < trusted || (has_later && point.time_ms < floor_ms);
+  const RestorablePeriod period = planner_.claim(points, before, record, keep_ms, now_ms);
+  std::erase_if(gaps, [&](const Gap& gap) {
+    return period.newest_ms == 0 || gap.until_ms <= period.oldest_ms;
   });
-  if (record.is_damaged() && record.base_requests > before.requests_served) points.clear();
-  uint64_t newest_ms = points.empty() ? 0 : points.back().time_ms;
-  const bool is_current = chain_ == Chain::kRestorable && newest_ms_ != 0 && !points.empty();
-  if (is_current && (tip_->number > 0 || points.back().segment != tip_->segment)) {
-    newest_ms = newest_ms_;
-  }
-  // Earlier points than the last one before the period may be removed before the next report.
-  const uint64_t end_ms = points.empty() ? 0 : std::min(points.back().time_ms, now_ms);
-  uint64_t oldest_ms = newest_ms;
-  for (auto point = points.rbegin(); point != points.rend(); ++point) {
-    oldest_ms = std::min(oldest_ms, point->time_ms);
-    if (point->time_ms + keep_ms <= end_ms) break;
-  }
   place_.reporter.update([&](Report& report) {
-    report.period.emplace();
-    report.period->oldest_ms = oldest_ms;
-    report.period->newest_ms = newest_ms;
+    report.period = period;
+    report.gaps = std::move(gaps);
     report.keep_seconds = keep_ms / 1'000;
     report.base_ms = plan ? plan->base_ms : 0;
     report.base_requests_served = before.requests_served;

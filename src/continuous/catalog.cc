@@ -5,240 +5,88 @@
 #include <tuple>
 #include <utility>
 
-#include "backup/source.h"
-#include "continuous/change_file.h"
-#include "continuous/change_set.h"
+#include "continuous/histories.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
-namespace {
 
-/// One file that cannot be read, for whatever reason, must not keep the others from being restored.
-bool is_damage(const Status& error) {
-  return error.code() != StatusCode::kUnavailable && error.code() != StatusCode::kUnsupported;
-}
-
-template <class Decode>
-auto read_and_decode(storage::Storage& storage, const std::string& path, Decode decode)
-    -> decltype(decode("")) {
-  const Result<std::string> bytes = storage::read_small(storage, path, kSmallFileBytesMax);
-  if (!bytes) return bytes.status();
-  auto record = decode(*bytes);
-  if (record) return record;
-  return Status(record.status().code(), storage.describe(path) + ": " + record.status().message());
-}
-
-/// Other names are not ours, so they are neither read nor deleted.
-Result<std::vector<RunId>> list_runs(storage::Storage& storage, const std::string& directory) {
-  const Result<storage::Listing> listing = storage.list(directory);
-  if (!listing) return listing.status();
-  std::vector<RunId> ids;
-  for (const std::string& name : listing->directories) {
-    if (const std::optional<RunId> id = RunId::parse(name)) ids.push_back(*id);
-  }
-  return ids;
-}
-
-using Suspects = std::set<std::string>;
-
-bool is_suspect(const storage::Listing& listing, const Suspects& suspects,
-                const std::string& directory, const std::string& name) {
-  return std::ranges::binary_search(listing.files, name + kSuspectSuffix) ||
-         (!suspects.empty() && suspects.contains(directory + "/" + name));
-}
-
-/// An intact file is useless if it does not begin where `previous` ends.
-Status check_suspect(storage::Storage& storage, const Point& previous, const Point& point) {
-  const Result<ChangeFileHeader> header = check_change_file(storage, point);
-  if (!header) return header.status();
-  const auto link_to = [&](const auto& before) {
-    if (before) return check_link(storage, *header, position_checksum(before->position));
-    return before.status();
-  };
-  return previous.number == 0 ? link_to(read_and_decode(storage, previous.path(), decode_start))
-                              : link_to(check_change_file(storage, previous));
-}
-
-Result<SavedArchive> load_archive(storage::Storage& storage, const Suspects& suspects,
-                                  const std::string& directory) {
-  const auto inner = storage::subdirectory(storage, directory);
-  const auto source = backup::open_archive(*inner);
-  if (!source && !is_damage(source.status())) return source.status();
-  if (!source)
-    return SavedArchive{source.status(), source.status().code() != StatusCode::kNotFound};
-  const backup::Archive& archive = (*source)->archive();
-  const Result<storage::Listing> listing = inner->list("");
-  if (!listing) return listing.status();
-  SavedArchive saved{Status::ok(), true, archive.taken_ms, 0, archive.missing};
-  saved.unchanged = archive.unchanged;
-  saved.files = listing->files.size();
-  for (const backup::ArchiveFile& file : archive.files) {
-    saved.bytes += file.bytes;
-    Status state;
-    if (!std::ranges::binary_search(listing->files, file.name)) {
-      state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
-    } else if (saved.state && is_suspect(*listing, suspects, directory, file.name)) {
-      const Status read = (*source)->read(file, nullptr).status();
-      if (!read && !is_damage(read)) return read;
-      if (!read) state = Status(StatusCode::kCorruption, read.message());
-    }
-    const bool is_group = file.name.starts_with("group-");
-    if (is_group) saved.copied.push_back(file.group);
-    if (state) {
-      if (is_group) saved.groups.push_back(file);
-    } else if (file.name.starts_with("range-")) {
-      saved.state = state;
-    } else {
-      saved.losses.push_back(state);
-      if (is_group) saved.unchanged.push_back({file.group, file.revision});
-      saved.lacks_registry |= !is_group;
+void Catalog::sort_into_histories(const Identity* identity) {
+  adopted_ = selected_ = identity != nullptr ? identity->epoch : last_history(segments_);
+  assign_histories(segments_, adopted_);
+  is_disputed_ = is_disputed(segments_, adopted_);
+  for (auto* archives : {&bases_, &group_sets_}) {
+    for (auto& [id, saved] : *archives) {
+      saved.history = history_of_archive(segments_, id, saved.epoch);
     }
   }
-  return saved;
-}
-
-Status load_archives(storage::Storage& storage, const Suspects& suspects,
-                     const std::string& directory, std::map<RunId, SavedArchive>& archives) {
-  const auto ids = list_runs(storage, directory);
-  if (!ids) return ids.status();
-  for (const RunId& id : *ids) {
-    Result<SavedArchive> saved = load_archive(storage, suspects, directory + "/" + id.text());
-    if (!saved) return saved.status();
-    archives.emplace(id, std::move(*saved));
+  std::set<std::string> names;
+  for (const auto& [id, segment] : segments_) {
+    if (names.insert(segment.history).second) count_eras(segment.history);
   }
-  return Status::ok();
 }
 
-/// Lists the change files up to `number_max`.
-Status list_changes(storage::Storage& storage, const Suspects& suspects, const RunId& id,
-                    uint64_t number_max, Segment& segment) {
-  const std::string directory = segment_directory(id);
-  const Result<storage::Listing> listing = storage.list(directory);
-  if (!listing) return listing.status();
-  segment.changes.clear();
-  segment.files = listing->files.size();
-  segment.unbroken = 0;
-  segment.damage = Status::ok();
-  segment.is_marked_saved = std::ranges::binary_search(listing->files, kSavedFile);
-  segment.is_marked_last = std::ranges::binary_search(listing->files, kLastFile);
-  for (const std::string& name : listing->files) {
-    const std::optional<Point> point = Point::parse(id, name);
-    if (!point || point->number > number_max) continue;
-    if (segment.unbroken == segment.changes.size() && segment.unbroken + 1 == point->number) {
-      const Status read = is_suspect(*listing, suspects, directory, name)
-                              ? check_suspect(storage, last_point(id, segment), *point)
-                              : Status::ok();
-      if (!read && !is_damage(read)) return read;
-      if (read) ++segment.unbroken;
-      if (!read) segment.damage = Status(StatusCode::kCorruption, read.message());
+std::vector<History> Catalog::histories() const {
+  std::vector<History> histories;
+  for (const Point& point : all_points()) {
+    const Segment& segment = segments_.at(point.segment);
+    auto history = std::ranges::find(histories, segment.history, &History::name);
+    if (history == histories.end()) {
+      history = histories.insert(history, {segment.history, UINT64_MAX, 0, 0, segment.is_fork});
     }
-    segment.changes.push_back(*point);
-    segment.written = point->number;
+    history->first_ms = std::min(history->first_ms, point.time_ms);
+    history->last_ms = std::max(history->last_ms, point.time_ms);
+    ++history->points;
   }
-  return Status::ok();
+  return histories;
 }
 
-Result<Segment> load_segment(storage::Storage& storage, const Suspects& suspects, const RunId& id) {
-  Segment segment{SegmentStart()};
-  MR_RETURN_IF_ERROR(
-      list_changes(storage, suspects, id, std::numeric_limits<uint64_t>::max(), segment));
-  // Of two files that were created while a directory was read, its listing may show only the later.
-  if (segment.unbroken < segment.written) {
-    MR_RETURN_IF_ERROR(list_changes(storage, suspects, id, segment.written, segment));
+Status Catalog::select(const std::string& epoch) {
+  for (const auto& [id, segment] : segments_) {
+    if (segment.history != epoch &&
+        (segment.is_fork || !segment.start || epoch_of({id}) != epoch)) {
+      continue;
+    }
+    selected_ = segment.history;
+    has_explicit_selection_ = true;
+    return Status::ok();
   }
-  const std::string start_path = Point{id}.path();
-  segment.start = read_and_decode(storage, start_path, decode_start);
-  if (!segment.start && !is_damage(segment.start.status())) return segment.start.status();
-  if (segment.start && segment.start->id != id) {
-    segment.start = Status(StatusCode::kCorruption,
-                           storage.describe(start_path) + " belongs to another directory");
-  }
-  return segment;
+  return {StatusCode::kNotFound, storage_->describe("") + " has no epoch " + epoch +
+                                     ": backup inspect without --epoch lists those that it has"};
 }
 
-}  // namespace
-
-Result<std::optional<Identity>> read_identity(storage::Storage& storage) {
-  Result<Identity> identity = read_and_decode(storage, kIdentityFile, decode_identity);
-  if (identity) return std::optional(std::move(*identity));
-  if (identity.status().code() == StatusCode::kNotFound) return std::optional<Identity>();
-  return identity.status();
-}
-
-Result<bool> is_continuous(storage::Storage& storage) {
-  const Result<storage::Listing> top = storage.list("");
-  if (!top) return top.status();
-  if (std::ranges::binary_search(top->files, kIdentityFile)) return true;
-  if (!std::ranges::binary_search(top->directories, kChangesDirectory)) return false;
-  const auto segments = list_runs(storage, kChangesDirectory);
-  if (!segments) return segments.status();
-  return !segments->empty();
-}
-
-void mark_suspect(storage::Storage& storage, const std::string& path) {
-  (void)storage::write_small(storage, path + kSuspectSuffix, "");
-}
-
-Result<uint64_t> read_last_sequence(storage::Storage& storage) {
-  uint64_t last = 0;
-  for (const std::string& directory : {kChangesDirectory, kBasesDirectory, kGroupsDirectory}) {
-    const auto ids = list_runs(storage, directory);
-    if (!ids) return ids.status();
-    for (const RunId& id : *ids) last = std::max(last, id.sequence);
-  }
-  return last;
-}
-
-Point last_point(const RunId& id, const Segment& segment) {
-  return segment.changes.empty() ? Point{id, 0, id.time_ms} : segment.changes.back();
-}
-
-/// Segments are read in their order, then the sets, and then the bases. Whatever a segment or a set
-/// refers to was written before it, so a follower that writes meanwhile cannot make a file look
-/// missing.
-Result<Catalog> Catalog::load(storage::Storage& storage, const std::set<std::string>& suspects) {
-  const auto identity = read_identity(storage);
-  if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
-  Catalog catalog(storage);
-  const auto ids = list_runs(storage, kChangesDirectory);
-  if (!ids) return ids.status();
-  for (const RunId& id : *ids) {
-    Result<Segment> segment = load_segment(storage, suspects, id);
-    if (!segment) return segment.status();
-    catalog.segments_.emplace(id, std::move(*segment));
-  }
-  MR_RETURN_IF_ERROR(load_archives(storage, suspects, kGroupsDirectory, catalog.group_sets_));
-  MR_RETURN_IF_ERROR(load_archives(storage, suspects, kBasesDirectory, catalog.bases_));
-  catalog.count_eras();
-  for (auto& [id, segment] : catalog.segments_) catalog.link(id, segment);
-  return catalog;
+std::string Catalog::epoch_of(const Point& point) const {
+  const Result<SegmentStart>& start = segments_.at(point.segment).start;
+  return start && start->lineage ? start->lineage->epoch : backup::kFirstEpoch;
 }
 
 /// A follower that was replaced can add points to its segment after the next one has begun. So a
 /// segment is compared with the point that it continues, and only without one with the last point.
-void Catalog::count_eras() {
+void Catalog::count_eras(const std::string& history) {
   constexpr uint64_t kFirstEra = 1;
   uint64_t era = kFirstEra;
   uint64_t latest_ms = 0;
+  std::map<RunId, uint64_t> eras;
   for (auto& [id, segment] : segments_) {
-    segment.era = era;
+    if (segment.history != history) continue;
+    segment.era = eras[id] = era;
     if (!segment.start && segment.changes.empty()) continue;
     const bool has_previous = segment.start && segment.start->previous;
     if (id.sequence > 0 &&
         id.time_ms <= (has_previous ? segment.start->previous->time_ms : latest_ms)) {
-      segment.era = ++era;
+      segment.era = eras[id] = ++era;
       latest_ms = 0;
     }
     latest_ms = std::max(latest_ms, last_point(id, segment).time_ms);
   }
   for (auto* archives : {&bases_, &group_sets_}) {
     for (auto& [id, saved] : *archives) {
-      const auto later = segments_.upper_bound(id);
-      if (later != segments_.begin()) {
-        saved.era = std::prev(later)->second.era;
-      } else if (later != segments_.end() && id.time_ms <= later->first.time_ms) {
+      if (saved.history != history) continue;
+      const auto later = eras.upper_bound(id);
+      if (later != eras.begin()) {
+        saved.era = std::prev(later)->second;
+      } else if (later != eras.end() && id.time_ms <= later->first.time_ms) {
         // It has outlived its segments. With a later time, it would be from before a fall.
-        saved.era = later->second.era;
+        saved.era = later->second;
       }
     }
   }
@@ -320,13 +168,20 @@ bool Catalog::is_before(const Point& a, const Point& b) const {
          std::tie(segments_.at(b.segment).era, b.time_ms);
 }
 
-std::vector<Point> Catalog::restore_points() const {
+std::vector<Point> Catalog::all_points() const {
   std::vector<Point> points;
   for (const auto& [id, segment] : segments_) {
     if (!segment.foundation) continue;
     if (segment.has_base) points.push_back({id, 0, id.time_ms});
     std::copy_n(segment.changes.begin(), segment.unbroken, std::back_inserter(points));
   }
+  return points;
+}
+
+std::vector<Point> Catalog::restore_points() const {
+  std::vector<Point> points = all_points();
+  std::erase_if(points,
+                [this](const Point& each) { return !is_selected(segments_.at(each.segment)); });
   std::ranges::stable_sort(points,
                            [this](const Point& a, const Point& b) { return is_before(a, b); });
   return points;
@@ -335,8 +190,10 @@ std::vector<Point> Catalog::restore_points() const {
 bool Catalog::has_loss_between(const RunId& earlier, const RunId& later) const {
   for (auto each = segments_.find(earlier); each->first < later;) {
     const bool is_empty = !each->second.start && each->second.changes.empty();
-    if (!is_empty && !check_chain({each->first, each->second.written})) return true;
-    const Result<SegmentStart>& next = (++each)->second.start;
+    const bool counts = !is_empty && is_selected(each->second);
+    if (counts && !check_chain({each->first, each->second.written})) return true;
+    if (!is_selected((++each)->second)) continue;
+    const Result<SegmentStart>& next = each->second.start;
     if (next && next->previous && !segments_.contains(next->previous->segment)) return true;
   }
   return false;
@@ -355,11 +212,13 @@ std::vector<Period> Catalog::periods() const {
     const uint64_t pause_ms = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
     if (periods.empty() || point.time_ms < periods.back().last_ms ||
         point.time_ms - periods.back().last_ms > pause_ms ||
+        segment.after_gaps.contains(point.number) ||
         has_loss_between(last_segment, point.segment)) {
-      periods.push_back({point.time_ms});
+      periods.push_back({.first_ms = point.time_ms, .first = point});
     }
     last_segment = point.segment;
     periods.back().last_ms = point.time_ms;
+    periods.back().last = point;
     periods.back().next_due_ms = point.time_ms + 2 * start.every_ms + kIdlePauseMs;
     ++periods.back().points;
   }
@@ -368,8 +227,9 @@ std::vector<Period> Catalog::periods() const {
 
 std::optional<Point> Catalog::tip() const {
   std::optional<Point> tip;
+  if (is_disputed_) return tip;
   for (const auto& [id, segment] : segments_) {
-    if (!segment.start && segment.changes.empty()) continue;
+    if (!is_selected(segment) || (!segment.start && segment.changes.empty())) continue;
     const Point last = last_point(id, segment);
     if (!tip || !is_before(last, *tip)) tip = last;
   }

@@ -14,8 +14,12 @@
 
 namespace multiraft::continuous {
 
-/// While nothing changes, a follower adds a point after at most this time.
+/// While nothing changes, a follower adds a point after about the first time, and at most the
+/// second.
+inline constexpr uint64_t kIdleRefreshMs = 15'000;
 inline constexpr uint64_t kIdlePauseMs = 35'000;
+/// While keys change, a longer pause between two points is a gap. It allows for an election.
+constexpr uint64_t usual_pause_ms(uint64_t every_ms) { return 2 * every_ms + 5'000; }
 
 /// A base or a set of groups.
 struct SavedArchive {
@@ -33,7 +37,13 @@ struct SavedArchive {
   uint64_t era = 0;  ///< That of the last segment before it.
   size_t files = 0;  ///< In its listing.
   std::vector<GroupId>
-      copied{};  ///< The groups whose files its manifest names, even if they are lost.
+      copied{};             ///< The groups whose files its manifest names, even if they are lost.
+  bool is_interim = false;  ///< See kInterimFile.
+  std::string epoch{};      ///< See backup::Archive::epoch.
+  std::string history{};    ///< Empty if that is in doubt.
+
+  /// The groups that the cluster had when the archive was begun.
+  std::set<GroupId> known_groups() const;
 };
 
 struct Segment {
@@ -47,14 +57,27 @@ struct Segment {
   Status damage{};  ///< Of the file after those, if it exists.
   /// Rises whenever the cluster's clock has gone back. Times order the points of one era.
   uint64_t era = 0;
-  size_t files = 0;              ///< In its listing.
-  bool is_marked_saved = false;  ///< Its own base was finished, and is not obsolete.
-  bool is_marked_last = false;   ///< See kLastFile.
-  bool has_base = false;         ///< Its own base is complete.
+  size_t files = 0;                 ///< In its listing.
+  bool is_marked_saved = false;     ///< Its own base was finished, and is not obsolete.
+  bool is_marked_last = false;      ///< See kLastFile.
+  bool has_base = false;            ///< Its own base is complete.
+  std::set<uint64_t> after_gaps{};  ///< The numbers of points; see kGapPrefix.
   /// Ok if it has a base, or if its previous point can be restored.
   Status foundation{};
   /// Its chain has no base yet, or not any more, so a failed `foundation` is no damage.
   bool lacks_any_base = false;
+  std::string history{};  ///< See History::name.
+  /// A cluster has written it while the location belonged to another one in the same epoch.
+  bool is_fork = false;
+};
+
+/// The restore points of one cluster, as opposed to those of its copies.
+struct History {
+  std::string name;  ///< Its first epoch. A fork has a name like "1-fork-0a1b2c3d".
+  uint64_t first_ms = 0;
+  uint64_t last_ms = 0;
+  uint64_t points = 0;
+  bool is_fork = false;
 };
 
 /// Where a restore finds an explicit group or a store.
@@ -83,6 +106,7 @@ struct RestorePlan {
   std::vector<GroupId> missing{};  ///< The groups of which there is no copy.
   /// The cluster's clock has shown the requested time twice, and this is the earlier state.
   bool is_ambiguous = false;
+  std::string epoch{};  ///< Of the cluster at the point.
 
   /// The base or the set with the registry.
   std::string registry_directory() const;
@@ -98,6 +122,8 @@ struct Period {
   uint64_t last_ms = 0;
   uint64_t points = 0;
   uint64_t next_due_ms = 0;  ///< A follower that runs has saved another point by this time.
+  Point first{};
+  Point last{};
 };
 
 /// Nothing if the location has no identity file.
@@ -110,18 +136,41 @@ Result<bool> is_continuous(storage::Storage& storage);
 void mark_suspect(storage::Storage& storage, const std::string& path);
 /// The highest sequence number of the location's directories.
 Result<uint64_t> read_last_sequence(storage::Storage& storage);
+Result<std::vector<RunId>> list_segments(storage::Storage& storage);
+/// The change files of a segment, in their order.
+Result<std::vector<Point>> list_points(storage::Storage& storage, const RunId& segment);
+/// Only their files and their histories, which is cheaper than a catalog. `adopted` is
+/// Identity::epoch.
+Result<std::map<RunId, Segment>> load_segments(storage::Storage& storage,
+                                               const std::string& adopted);
 
 /// A view of a location, made from its listings and small files. A follower may write meanwhile.
+/// Restore points, periods, the tip and the choice of a plan cover only the selected history, which
+/// at first is the adopted one.
 class Catalog {
  public:
   /// Fails only if the storage does, or if the key is wrong. Damage is recorded. The files
-  /// `suspects` count as marked, for a process that may not write.
-  static Result<Catalog> load(storage::Storage& storage,
-                              const std::set<std::string>& suspects = {});
+  /// `suspects` count as marked, for a process that may not write. With `env`, it reads several
+  /// bases and sets at once.
+  static Result<Catalog> load(storage::Storage& storage, const std::set<std::string>& suspects = {},
+                              env::Environment* env = nullptr);
 
   const std::map<RunId, Segment>& segments() const { return segments_; }
   const std::map<RunId, SavedArchive>& bases() const { return bases_; }
   const std::map<RunId, SavedArchive>& group_sets() const { return group_sets_; }
+
+  /// Those that have restore points, in the order in which they began.
+  std::vector<History> histories() const;
+  /// The one that the location's agent continues. Empty if the files do not show that.
+  std::string adopted_history() const { return is_disputed_ ? "" : adopted_; }
+  const std::string& selected_history() const { return selected_; }
+  /// Takes the name of a history, or any of its epochs. kNotFound if the location has neither.
+  Status select(const std::string& epoch);
+  bool has_explicit_selection() const { return has_explicit_selection_; }
+  /// The epoch of the cluster at this point. Its segment must exist.
+  std::string epoch_of(const Point& point) const;
+  /// The restore points of all histories, in the order of their segments.
+  std::vector<Point> all_points() const;
 
   /// Ok if all files for this point exist. For number 0: if later points can build on it.
   Status check_chain(const Point& point) const;
@@ -131,7 +180,8 @@ class Catalog {
   /// the cluster's clock has gone back.
   std::vector<Point> restore_points() const;
   std::vector<Period> periods() const;
-  /// The point that was written last, whether or not it can be restored.
+  /// The point that was written last, whether or not it can be restored. Nothing if it is not known
+  /// which history to continue.
   std::optional<Point> tip() const;
   /// Files that are missing or damaged, as far as listings and an earlier `verify` show it.
   std::vector<Status> problems() const;
@@ -155,7 +205,9 @@ class Catalog {
  private:
   explicit Catalog(storage::Storage& storage) : storage_(&storage) {}
   void link(const RunId& id, Segment& segment);
-  void count_eras();
+  void sort_into_histories(const Identity* identity);
+  void count_eras(const std::string& history);
+  bool is_selected(const Segment& segment) const { return segment.history == selected_; }
   /// True if points are lost between two neighbors among the restore points, in these segments.
   bool has_loss_between(const RunId& earlier, const RunId& later) const;
   /// The last of `points` that is not after the first moment at which the clock showed `at_ms`.
@@ -179,8 +231,14 @@ class Catalog {
   std::map<RunId, Segment> segments_;
   std::map<RunId, SavedArchive> bases_;
   std::map<RunId, SavedArchive> group_sets_;
+  std::string adopted_;
+  std::string selected_;
+  bool is_disputed_ = false;
+  bool has_explicit_selection_ = false;
 };
 
+/// The history that the last segment with a lineage continues, for a location without an identity.
+std::string last_history(const std::map<RunId, Segment>& segments);
 /// The last point of a segment that exists.
 Point last_point(const RunId& id, const Segment& segment);
 

@@ -20,14 +20,6 @@ struct GroupSource {
   std::string directory() const { return is_base ? base_directory(id) : groups_directory(id); }
 };
 
-/// The groups that the cluster had when the archive was begun.
-std::set<GroupId> groups_known_to(const SavedArchive& saved) {
-  std::set<GroupId> groups(saved.missing.begin(), saved.missing.end());
-  for (const backup::ArchiveFile& file : saved.groups) groups.insert(file.group);
-  for (const backup::UnchangedGroup& same : saved.unchanged) groups.insert(same.group);
-  return groups;
-}
-
 /// Finds a copy for each group that `head` knows. `sources` are in descending order.
 void find_copies(const std::vector<GroupSource>& sources, const GroupSource& head,
                  RestorePlan& plan) {
@@ -35,12 +27,12 @@ void find_copies(const std::vector<GroupSource>& sources, const GroupSource& hea
     const GroupSource* source = nullptr;
     kv::Revision revision;
   };
-  std::set<GroupId> wanted = groups_known_to(*head.saved);
+  std::set<GroupId> wanted = head.saved->known_groups();
   std::set<GroupId> missing = wanted;
   std::map<GroupId, Confirmation> confirmations;
   for (auto source = sources.begin(); source != sources.end() && !wanted.empty(); ++source) {
     // A copy from before a time in which the group did not exist is that of another group.
-    const std::set<GroupId> known = groups_known_to(*source->saved);
+    const std::set<GroupId> known = source->saved->known_groups();
     std::erase_if(wanted, [&](GroupId group) { return !known.contains(group); });
     for (const backup::UnchangedGroup& same : source->saved->unchanged) {
       confirmations.emplace(same.group, Confirmation{&*source, same.revision});
@@ -61,6 +53,13 @@ void find_copies(const std::vector<GroupSource>& sources, const GroupSource& hea
 }
 
 }  // namespace
+
+std::set<GroupId> SavedArchive::known_groups() const {
+  std::set<GroupId> known(missing.begin(), missing.end());
+  for (const backup::ArchiveFile& file : groups) known.insert(file.group);
+  for (const backup::UnchangedGroup& same : unchanged) known.insert(same.group);
+  return known;
+}
 
 std::string RestorePlan::registry_directory() const {
   return groups ? groups_directory(*groups) : base_directory(base);
@@ -114,6 +113,7 @@ Status Catalog::check_nothing_later(const std::optional<Point>& chosen,
   const uint64_t era = chosen ? segments_.at(chosen->segment).era : 0;
   std::vector<Point> earlier;
   for (const auto& [id, segment] : segments_) {
+    if (!is_selected(segment)) continue;
     if (segment.era < era) {
       if (at_ms) earlier.insert(earlier.end(), segment.changes.begin(), segment.changes.end());
       continue;
@@ -260,7 +260,7 @@ std::set<std::string> Catalog::archives_since(const Point& oldest) const {
 }
 
 std::optional<RestorePlan> Catalog::plan_keys(size_t bases, const Point& point) const {
-  RestorePlan plan{point};
+  RestorePlan plan{.point = point, .epoch = epoch_of(point)};
   for (Point at = point;;) {
     const Segment& segment = segments_.at(at.segment);
     for (uint64_t number = at.number; number > 0; --number) {
@@ -289,11 +289,17 @@ void Catalog::plan_groups(
     RestorePlan& plan,
     absl::FunctionRef<bool(const RunId&, const SavedArchive&)> is_eligible) const {
   std::vector<GroupSource> sources = {{plan.base, &bases_.at(plan.base), true}};
+  const auto is_usable = [&](const RunId& id, const SavedArchive& saved) {
+    // A fork shares what is older than its base with the history of that base.
+    const std::string& history =
+        id < plan.base ? bases_.at(plan.base).history : segments_.at(plan.point.segment).history;
+    return saved.state && saved.history == history && is_eligible(id, saved);
+  };
   for (const auto& [id, base] : bases_) {
-    if (id < plan.base && base.state && is_eligible(id, base)) sources.push_back({id, &base, true});
+    if (id < plan.base && is_usable(id, base)) sources.push_back({id, &base, true});
   }
   for (const auto& [id, set] : group_sets_) {
-    if (set.state && is_eligible(id, set)) sources.push_back({id, &set});
+    if (is_usable(id, set)) sources.push_back({id, &set});
   }
   std::ranges::sort(sources, std::greater(), &GroupSource::id);
   auto head = std::ranges::find_if(sources, [&](const GroupSource& source) {

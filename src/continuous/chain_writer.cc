@@ -1,7 +1,11 @@
 #include "continuous/chain_writer.h"
 
+#include <absl/strings/str_cat.h>
+
+#include <algorithm>
 #include <utility>
 
+#include "continuous/catalog.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -13,6 +17,7 @@ constexpr uint64_t kClockSpreadMsMax = 10'000;
 }  // namespace
 
 Status ChainWriter::continue_after(ChainEnd end) {
+  known_until_ms_ = end.known_until_ms != 0 ? end.known_until_ms : end.point.time_ms;
   return begin_segment({.position = std::move(end.position), .previous = end.point},
                        end.point.time_ms + 1);
 }
@@ -25,10 +30,30 @@ Status ChainWriter::begin_base(const RunId& base, const backup::Snapshot& snapsh
   if (!time_ms) return time_ms.status();
   SegmentStart start{.position = writer_ ? writer_->position() : snapshot.position, .base = base};
   if (writer_) start.previous = writer_->last();
-  return begin_segment(std::move(start), *time_ms);
+  if (!writer_) known_until_ms_ = *time_ms;
+  MR_RETURN_IF_ERROR(begin_segment(std::move(start), *time_ms));
+  // The changes before the snapshot have not been read yet, so there may be some.
+  return follows_a_gap(*time_ms) ? mark_gap(0) : Status::ok();
 }
 
-Status ChainWriter::write(const backup::Checkpoint& checkpoint) {
+void ChainWriter::note_idle(const backup::Checkpoint& checkpoint) {
+  if (const Result<uint64_t> time_ms = typed_time(checkpoint.time)) known_until_ms_ = *time_ms;
+}
+
+/// Below cluster version 7, the location must remain as the previous release expects it.
+bool ChainWriter::follows_a_gap(uint64_t time_ms) const {
+  const auto every_ms = static_cast<uint64_t>(place_.options.every_ns / env::kMillisecond);
+  return !place_.epoch.empty() && time_ms > known_until_ms_ + usual_pause_ms(every_ms);
+}
+
+/// A catalog takes a short pause for a time without changes. The mark says that it was not.
+Status ChainWriter::mark_gap(uint64_t number) {
+  const std::string path =
+      absl::StrCat(segment_directory(writer_->last().segment), "/", kGapPrefix, number);
+  return place_.persist([&] { return storage::write_small(place_.storage, path, ""); });
+}
+
+Result<bool> ChainWriter::write(const backup::Checkpoint& checkpoint) {
   const Result<uint64_t> time_ms = label_of(checkpoint.time);
   if (!time_ms) return time_ms.status();
   // Times rise within a segment.
@@ -36,6 +61,10 @@ Status ChainWriter::write(const backup::Checkpoint& checkpoint) {
     MR_RETURN_IF_ERROR(begin_segment({.position = writer_->position(), .previous = writer_->last()},
                                      *time_ms - 1));
   }
+  const Point& last = writer_->last();
+  MR_RETURN_IF_ERROR(place_.announce({last.segment, last.number + 1, *time_ms}).status());
+  const bool is_after_gap = writer_->has_changes() && follows_a_gap(*time_ms);
+  if (is_after_gap) MR_RETURN_IF_ERROR(mark_gap(last.number + 1));
   Status written;
   MR_RETURN_IF_ERROR(place_.persist([&] {
     written = writer_->write_checkpoint(checkpoint.position, *time_ms,
@@ -43,9 +72,9 @@ Status ChainWriter::write(const backup::Checkpoint& checkpoint) {
     return writer_->has_lost_changes() ? Status::ok() : written;
   }));
   MR_RETURN_IF_ERROR(written);
-  place_.latest_ms = *time_ms;
+  place_.latest_ms = known_until_ms_ = *time_ms;
   place_.reporter.note_write(Status::ok());
-  return Status::ok();
+  return is_after_gap;
 }
 
 /// A label that is too late is safe, because the point still has no later write. So a small step
@@ -71,18 +100,25 @@ Status ChainWriter::begin_segment(SegmentStart start, uint64_t time_ms) {
   start.every_ms = static_cast<uint64_t>(place_.options.every_ns / env::kMillisecond);
   start.keep_ms = place_.keep_ms;
   MR_RETURN_IF_ERROR(place_.persist([&]() -> Status {
-    if (start.id == RunId()) {
-      const Result<RunId> id = place_.next_id(time_ms);
-      if (!id) return id.status();
-      start.id = *id;
-    }
-    return storage::write_small(place_.storage, Point{start.id}.path(), encode(start));
+    const Result<RunId> id = place_.next_id(time_ms);
+    if (id) start.id = *id;
+    return id.status();
   }));
+  Result<std::optional<Lineage>> lineage = place_.announce({start.id});
+  if (!lineage) return lineage.status();
+  start.lineage = std::move(*lineage);
+  MR_RETURN_IF_ERROR(place_.persist(
+      [&] { return storage::write_small(place_.storage, Point{start.id}.path(), encode(start)); }));
   place_.latest_ms = time_ms;
   if (writer_) {
     writer_->move_to(start);
   } else {
-    writer_.emplace(place_.env, place_.storage, place_.options.temporary_directory, start);
+    writer_.emplace(place_.env, place_.storage, place_.options.temporary_directory, start,
+                    [this](absl::FunctionRef<Status()> request) {
+                      Status done = place_.persist(request);
+                      if (done) place_.reporter.note_write(done);
+                      return done;
+                    });
   }
   return Status::ok();
 }

@@ -115,11 +115,12 @@ Status note_damage(storage::Storage& storage, const Point& point, const Status& 
   if (files.empty()) return error;
   const NamedFile& file = files.front();
   // The error may also be that of the rows' receiver, so the catalog reads the file again.
-  const Result<Catalog> catalog = Catalog::load(storage, {file.path()});
+  Result<Catalog> catalog = Catalog::load(storage, {file.path()});
   if (!catalog || !catalog->segments().contains(point.segment) ||
       !named_files(catalog->problems()).contains(file.path())) {
     return error;
   }
+  (void)catalog->select(catalog->segments().at(point.segment).history);
   // Only with a new mark does the next attempt lead past a damaged base or copy.
   const bool is_avoided = add_mark(storage, file) || file.kind == kChangesDirectory;
   std::optional<Point> intact;

@@ -30,7 +30,14 @@ Result<ExpiryPlan> plan_expiry(storage::Storage& storage, const Catalog& catalog
   });
   std::set<std::string> directories;
   for (const Obsolete& obsolete : plan.obsolete) directories.insert(obsolete.directory);
-  for (const Point& point : catalog.restore_points()) {
+  std::vector<Point> points = catalog.restore_points();
+  // The points of other histories are deleted too, and are usually the older ones.
+  std::vector<Point> others = catalog.all_points();
+  std::erase_if(others, [&](const Point& point) {
+    return catalog.segments().at(point.segment).history == catalog.selected_history();
+  });
+  points.insert(points.begin(), others.begin(), others.end());
+  for (const Point& point : points) {
     const bool goes = directories.contains(segment_directory(point.segment));
     (goes ? plan.deleted : plan.kept).push_back(point);
   }

@@ -3,7 +3,9 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backup/clients.h"
@@ -19,6 +21,7 @@
 namespace multiraft::continuous {
 
 struct Identification;
+struct Segment;
 
 /// How long Follower::close() waits for the last restore point.
 inline constexpr int64_t kLastPointPatienceNs = 15 * env::kSecond;
@@ -36,12 +39,16 @@ class Follower {
   /// follower is active. Once it has begun, it waits through every failure of the storage.
   backup::Failure run();
   /// For a process that is ending. Saves a last restore point, and gives back the snapshot and the
-  /// turn. Any thread.
-  void close();
+  /// turn. Fails unless that point was saved, or is another follower's task. After the end of run()
+  /// or another close(), it saves nothing and succeeds. Any thread.
+  Status close();
 
  private:
   struct Turn;
 
+  /// Waits a moment for a follower that is only just starting. Null if it has no turn then.
+  std::shared_ptr<Turn> await_turn();
+  Status save_last_point_in_time(std::shared_ptr<Turn> turn);
   /// Returns kCancelled if the turn has ended, and another one may follow.
   backup::Failure take_turn();
   /// Repeats `step` through outages of the cluster and of the storage.
@@ -50,8 +57,17 @@ class Follower {
                                  absl::FunctionRef<void()> on_failure);
   /// Without the turn, it first makes the backup known to the cluster.
   backup::MaybeFailure examine(bool has_turn, Identification& found);
-  /// Gives the location its identity, unless it has one.
-  backup::MaybeFailure claim(Identity& identity);
+  /// Waits for the turn. If the location turns out to be a copy meanwhile, it gets an identity of
+  /// its own, and the result is kCancelled.
+  backup::MaybeFailure acquire(const Identity& identity, std::function<void()> on_lost);
+  backup::MaybeFailure separate_copy(Identity identity, const Record& original);
+  /// Gives the location its identity, unless it has one. Sets `lineage` from cluster version 7.
+  backup::MaybeFailure claim(Identity& identity, std::optional<Lineage>& lineage);
+  backup::MaybeFailure store_identity(Identity& identity);
+  /// Fails unless the cluster may write to the location, and sets the epoch that `identity` needs.
+  backup::MaybeFailure check_succession(const std::map<RunId, Segment>& segments,
+                                        const Record& record, Identity& identity);
+  Status storage_error(const Status& error) const;
 
   const MakeClients make_clients_;
   storage::Storage& storage_;
@@ -68,7 +84,9 @@ class Follower {
   Mutex mutex_;
   Condition changed_;
   bool is_closed_ MR_GUARDED_BY(mutex_) = false;
-  bool is_finishing_ MR_GUARDED_BY(mutex_) = false;  ///< The last point is being saved.
+  bool owes_last_point_ MR_GUARDED_BY(mutex_) = true;
+  std::optional<Status> last_point_ MR_GUARDED_BY(mutex_);  ///< The result of saving it.
+  bool has_finished_ MR_GUARDED_BY(mutex_) = false;
   std::shared_ptr<Turn> turn_ MR_GUARDED_BY(mutex_);
   const std::unique_ptr<env::Executor> finisher_;
 };

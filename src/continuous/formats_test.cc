@@ -80,7 +80,7 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
   EXPECT_EQ(*decode_start(start_bytes), start);
 
   std::string newer = start_bytes;
-  newer[8] = 3;
+  newer[8] = 4;
   EXPECT_EQ(decode_start(newer).status().code(), StatusCode::kUnsupported);
   SegmentStart cycle = start;
   cycle.previous->time_ms = start.id.time_ms;

@@ -21,14 +21,6 @@ constexpr int64_t kProbeTimeoutMs = 5'000;
 constexpr size_t kProbesAtOnce = 4;
 constexpr size_t kGroupsAtOnce = 2;
 
-std::vector<const registry::GroupRecord*> explicit_groups_of(const registry::RegistryView& view) {
-  std::vector<const registry::GroupRecord*> groups = view.groups();
-  std::erase_if(groups, [](const registry::GroupRecord* group) {
-    return group->id == registry::kRegistryGroup || group->range;
-  });
-  return groups;
-}
-
 /// Reads a group's backup up to its first row. The registry has no rows, so it is read as a whole.
 Status read_beginning(client::Client& client, GroupId group, backup::StateReader& reader) {
   Status stopped(StatusCode::kCancelled, "only the beginning is needed");
@@ -50,13 +42,15 @@ Result<FoundersByGroup> list_explicit_groups(const backup::Clients& clients) {
   backup::StateReader reader;
   MR_RETURN_IF_ERROR(read_beginning(*clients.make(), registry::kRegistryGroup, reader));
   FoundersByGroup groups;
-  for (const auto* group : explicit_groups_of(reader.registry()))
-    groups[group->id] = group->founders;
+  const RegistrySummary summary(reader.registry());
+  for (const auto& [id, group] : summary.groups) groups[id] = group.founders;
   return groups;
 }
 
-GroupSet::GroupSet(Workplace& place, std::map<GroupId, GroupCopy> copies)
+GroupSet::GroupSet(Workplace& place, SavedRegistries& registries,
+                   std::map<GroupId, GroupCopy> copies)
     : place_(place),
+      registries_(registries),
       client_(place.clients.make()),
       copies_(std::move(copies)),
       clock_falls_(place.clock_falls) {}
@@ -72,23 +66,38 @@ Status GroupSet::read_clock() {
   return now_ms.status();
 }
 
-const registry::RegistryView* GroupSet::registry_in(const std::string& directory) {
-  const auto [at, is_new] = saved_registries_.try_emplace(directory);
-  if (is_new) {
-    const auto inner = storage::subdirectory(place_.storage, directory);
-    if (const auto source = backup::open_archive(*inner)) {
-      if (auto view = (*source)->read_registry()) at->second = std::move(*view);
-    }
-  }
-  return at->second ? &*at->second : nullptr;
+bool GroupSet::has_copy(GroupId group) const {
+  return copies_.contains(group) && !copies_.at(group).directory.empty();
 }
 
-Result<std::set<GroupId>> GroupSet::find_changed() {
+const registry::GroupRecord* GroupSet::former(GroupId group) {
+  if (!has_copy(group)) return nullptr;
+  const auto [at, is_new] = formers_.try_emplace(copies_.at(group).directory);
+  if (is_new) at->second = registries_.find(at->first);
+  return at->second && at->second->groups.contains(group) ? &at->second->groups.at(group) : nullptr;
+}
+
+Result<GroupPlanner::Probe> GroupSet::probe(const std::string& registry_directory, bool asks_all) {
   MR_RETURN_IF_ERROR(read_clock());
-  backup::StateReader registry_reader;
-  MR_RETURN_IF_ERROR(read_beginning(*client_, registry::kRegistryGroup, registry_reader));
-  registry_ = registry_reader.registry();
-  const std::vector<const registry::GroupRecord*> groups = explicit_groups_of(*registry_);
+  backup::StateReader reader;
+  MR_RETURN_IF_ERROR(read_beginning(*client_, registry::kRegistryGroup, reader));
+  const RegistrySummary now(reader.registry());
+  const std::shared_ptr<const RegistrySummary> then = registries_.find(registry_directory);
+  GroupPlanner::Probe probe{.time_ms = began_ms_, .registry_directory = registry_directory};
+  if (then) probe.saved_access = then->access_digest;
+  const auto id_of = [](const auto& entry) { return entry.first; };
+  probe.has_registry_changed = !then || then->access_digest != now.access_digest ||
+                               !std::ranges::equal(then->groups, now.groups, {}, id_of, id_of);
+  std::vector<const registry::GroupRecord*> groups;
+  for (const auto& [id, group] : now.groups) {
+    if (asks_all || (probe.has_registry_changed && !has_copy(id))) groups.push_back(&group);
+  }
+  MR_RETURN_IF_ERROR(probe_groups(groups, probe));
+  return probe;
+}
+
+Status GroupSet::probe_groups(const std::vector<const registry::GroupRecord*>& groups,
+                              GroupPlanner::Probe& probe) {
   std::vector<Result<kv::Revision>> revisions(groups.size(), kv::Revision());
   const size_t workers = std::min(kProbesAtOnce, groups.size());
   MR_RETURN_IF_ERROR(backup::run_parallel(place_.env, workers, workers, [&](size_t worker) {
@@ -101,7 +110,6 @@ Result<std::set<GroupId>> GroupSet::find_changed() {
     return place_.clients.check_running();
   }));
 
-  std::set<GroupId> changed;
   for (size_t i = 0; i < groups.size(); ++i) {
     const GroupId group = groups[i]->id;
     if (!revisions[i]) {
@@ -109,22 +117,18 @@ Result<std::set<GroupId>> GroupSet::find_changed() {
       continue;
     }
     const auto copy = copies_.find(group);
-    bool is_same = copy != copies_.end() && !copy->second.directory.empty() &&
-                   copy->second.file.revision == *revisions[i];
-    if (is_same) {
-      // A group that was created again or recovered can reach the same revision with other data,
-      // but it has other replicas.
-      const registry::RegistryView* then = registry_in(copy->second.directory);
-      const registry::GroupRecord* former = then != nullptr ? then->group(group) : nullptr;
-      is_same = former != nullptr && *former == *groups[i];
-    }
-    if (is_same) {
+    const registry::GroupRecord* then = former(group);
+    // A group that was created again or recovered can reach the same revision with other data, but
+    // it has other replicas.
+    if (then != nullptr && *then == *groups[i] && copy->second.file.revision == *revisions[i]) {
       unchanged_[group] = *revisions[i];
-    } else {
-      changed.insert(group);
+      probe.unchanged[group] = copy->second.directory;
+      continue;
     }
+    probe.changed.insert(group);
+    if (then != nullptr && then->founders != groups[i]->founders) probe.replaced.insert(group);
   }
-  return changed;
+  return Status::ok();
 }
 
 /// Its probe has taken about as long as health needs to learn of a first write.
@@ -136,17 +140,7 @@ bool GroupSet::is_dispensable(GroupId group) {
   return is_unused;
 }
 
-bool GroupSet::has_registry_changed(const std::string& directory) {
-  const registry::RegistryView* then = registry_in(directory);
-  const auto is_equal = [](const auto& a, const auto& b) { return *a == *b; };
-  constexpr auto kId = &registry::GroupRecord::id;
-  return then == nullptr || then->rules() != registry_->rules() ||
-         !std::ranges::equal(explicit_groups_of(*then), explicit_groups_of(*registry_), {}, kId,
-                             kId) ||
-         !std::ranges::equal(then->users()->users(), registry_->users()->users(), is_equal);
-}
-
-Result<backup::Archive> GroupSet::write(const std::set<GroupId>& chosen) {
+Result<GroupPlanner::SavedSet> GroupSet::write(const GroupPlanner::Order& order) {
   MR_RETURN_IF_ERROR(read_clock());
   const Result<RunId> id = place_.next_id(began_ms_);
   if (!id) return id.status();
@@ -154,13 +148,26 @@ Result<backup::Archive> GroupSet::write(const std::set<GroupId>& chosen) {
   const std::string directory = groups_directory(*id);
   place_.begin_saving(directory);
   const auto inner = storage::subdirectory(place_.storage, directory);
-  Result<backup::Archive> archive = write_files(*inner, chosen);
+  Result<backup::Archive> archive = write_files(*inner, order.groups);
   // It may have filled the location. If this fails too, retention removes it.
   if (!archive && place_.clients.check_running() &&
       backup::read_archive(*inner).status().code() == StatusCode::kNotFound) {
     (void)place_.storage.remove_tree(directory);
   }
-  return archive;
+  if (!archive) return archive.status();
+  GroupPlanner::SavedSet saved{*id, std::move(*archive), written_->access_digest};
+  // No earlier set can take the place of one with the first copy of a group.
+  const auto has_earlier_copy = [this](const backup::ArchiveFile& file) {
+    if (file.name == backup::kRegistryFile) return true;
+    const registry::GroupRecord* then = former(file.group);
+    return then != nullptr && then->founders == written_->groups.at(file.group).founders;
+  };
+  // Without its mark, the set is only kept for longer.
+  saved.is_interim = order.may_be_interim &&
+                     std::ranges::all_of(saved.archive.files, has_earlier_copy) &&
+                     storage::write_small(*inner, kInterimFile, "").is_ok();
+  registries_.add(directory, std::move(*written_));
+  return saved;
 }
 
 Result<backup::Archive> GroupSet::write_files(storage::Storage& directory,
@@ -182,21 +189,21 @@ Result<backup::Archive> GroupSet::write_files(storage::Storage& directory,
   if (!registry_file) return registry_file.status();
   const registry::RegistryView& view = registry_reader.registry();
   backup::Archive archive{.cluster = view.cluster(), .files = {*registry_file}, .is_packed = true};
+  // Until this turn has a segment, nothing else tells which history the set belongs to.
+  if (view.epoch().text() != backup::kFirstEpoch) archive.epoch = view.epoch().text();
 
   std::erase_if(failures_, [&](const auto& each) { return view.group(each.first) == nullptr; });
   std::vector<backup::GroupFetcher::Order> orders;
-  for (const registry::GroupRecord* group : explicit_groups_of(view)) {
-    const GroupId id = group->id;
+  for (const auto& [id, group] : written_.emplace(view).groups) {
     if (dispensable_.contains(id)) continue;
-    const bool has_copy = copies_.contains(id) && !copies_.at(id).directory.empty();
-    const bool may_skip = !place_.keeps_first_format();
+    const bool may_skip = !place_.keeps_first_format() && !chosen.contains(id);
     if (may_skip && unchanged_.contains(id)) {
       archive.unchanged.push_back({id, unchanged_.at(id)});
-    } else if (failures_.contains(id) || (may_skip && has_copy && !chosen.contains(id))) {
+    } else if (failures_.contains(id) || (may_skip && has_copy(id))) {
       archive.missing.push_back(id);
     } else {
       orders.push_back({id, "group-" + to_string(id)});
-      for (const registry::MemberRecord& member : group->members) {
+      for (const registry::MemberRecord& member : group.members) {
         if (member.voter && !member.leaving) orders.back().voters.push_back(member.replica.node());
       }
     }

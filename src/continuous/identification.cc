@@ -28,8 +28,8 @@ const Record* record_at(const std::vector<Record>& records, const std::string& l
 
 /// For a location without an identity file. Nothing if no segment names a cluster. Change files
 /// alone prove nothing: a follower writes them below a mount point that has just been unmounted.
-Result<std::optional<ClusterId>> owner_of(storage::Storage& storage, const storage::Listing& top) {
-  if (top.files.empty() && top.directories.empty()) return std::optional<ClusterId>();
+Result<std::optional<Identity>> owner_of(storage::Storage& storage, const storage::Listing& top) {
+  if (top.files.empty() && top.directories.empty()) return std::optional<Identity>();
   const Result<bool> is_ours = is_continuous(storage);
   if (!is_ours) return is_ours.status();
   if (!*is_ours) {
@@ -38,12 +38,15 @@ Result<std::optional<ClusterId>> owner_of(storage::Storage& storage, const stora
                       (top.files.empty() ? top.directories : top.files).front() +
                       "\". Choose an empty location");
   }
-  const Result<Catalog> catalog = Catalog::load(storage);
-  if (!catalog) return catalog.status();
-  for (const auto& [id, segment] : catalog->segments()) {
-    if (segment.start) return std::optional(segment.start->cluster);
+  const auto segments = load_segments(storage, backup::kFirstEpoch);
+  if (!segments) return segments.status();
+  std::optional<Identity> owner;
+  for (const auto& [id, segment] : *segments) {
+    if (!segment.start) continue;
+    owner = {segment.start->cluster, "", "", last_history(*segments)};
+    break;
   }
-  return std::optional<ClusterId>();
+  return owner;
 }
 
 Status not_expected(storage::Storage& storage, const std::string& finding, const Record& record) {
@@ -96,8 +99,9 @@ Result<Identification> identify(storage::Storage& storage, const std::string& lo
     if (!owner) return owner.status();
     if (!*owner && !stored) return stored.status();
     if (!*owner && expected != nullptr) return not_expected(storage, "holds no backup", *expected);
-    found.identity = {owner->value_or(cluster), guess_name(records, location),
-                      expected != nullptr ? expected->location_id : ""};
+    found.identity = owner->value_or(Identity{cluster, ""});
+    found.identity.name = guess_name(records, location);
+    if (expected != nullptr) found.identity.id = expected->location_id;
   }
   const Identity& identity = found.identity;
   if (identity.cluster != cluster) {

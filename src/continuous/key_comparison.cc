@@ -21,9 +21,14 @@ bool is_same_or_renewed(const KeyState& saved, const KeyState& live) {
 /// For a key that existed at the point, and whose saved time to live has passed since.
 KeyComparison compare_expired_key(const KeyState& saved, const std::optional<KeyState>& live,
                                   const ExpiryRules& rules) {
-  if (live && live->value == saved.value) return {Difference::kEqual};
-  if (rules.revived_ttl_seconds) {
-    return {live ? Difference::kChanged : Difference::kMissing, *rules.revived_ttl_seconds};
+  // A key that has lost its time to live differs, unless that is how it is to come back.
+  if (live && live->value == saved.value &&
+      (live->expires_ms != 0 || rules.revived_ttl_seconds == uint64_t{0})) {
+    return {Difference::kEqual};
+  }
+  if (const std::optional<uint64_t> ttl_seconds = rules.revived_ttl_seconds) {
+    return {live ? Difference::kChanged : Difference::kMissing,
+            *ttl_seconds == 0 ? 0 : rules.now_ms + *ttl_seconds * 1'000};
   }
   // A session may get a new value with each renewal. But a key that was overwritten without a time
   // to live would have been gone by now, had that write not happened.
@@ -51,10 +56,7 @@ KeyComparison compare_key(const std::optional<KeyState>& saved, const std::optio
   // Nobody would release a lock that came back.
   if (is_lock(saved)) return {live ? Difference::kExtra : Difference::kLock};
   if (has_expired_by(rules.now_ms)) return compare_expired_key(*saved, live, rules);
-  // It is rounded up, because a time to live of 0 would make the key permanent.
-  const uint64_t ttl_seconds =
-      saved->expires_ms == 0 ? 0 : (saved->expires_ms - rules.now_ms + 999) / 1'000;
-  return {live ? Difference::kChanged : Difference::kMissing, ttl_seconds};
+  return {live ? Difference::kChanged : Difference::kMissing, saved->expires_ms};
 }
 
 }  // namespace multiraft::continuous

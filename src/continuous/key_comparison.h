@@ -33,7 +33,7 @@ enum class Difference : uint8_t {
 
 struct KeyComparison {
   Difference difference = Difference::kEqual;
-  uint64_t ttl_seconds = 0;  ///< For writing the saved value. 0: it never expires.
+  uint64_t expires_ms = 0;  ///< For writing the saved value. 0: it never expires.
 };
 
 /// At least one of `saved` and `live` is set.

@@ -36,7 +36,7 @@ TEST(CompareKey, TimeToLiveThatWasAddedShortenedOrRemoved_IsUndone) {
   EXPECT_EQ(difference_of({{"a", kComingMs}}, {{"a", kPresentMs + 1}}), Difference::kChanged);
   EXPECT_EQ(difference_of({{"a", kComingMs}}, {{"a"}}), Difference::kChanged);
   EXPECT_EQ(difference_of(kNoKey, {{"b", kComingMs}}), Difference::kExtra);
-  EXPECT_EQ(compared({{"a", kComingMs}}, kNoKey).ttl_seconds, 1'000u);
+  EXPECT_EQ(compared({{"a", kComingMs}}, kNoKey).expires_ms, kComingMs);
 }
 
 TEST(CompareKey, RenewedSession_IsLeftAlone) {
@@ -74,10 +74,10 @@ TEST(CompareKey, KeyThatHasExpiredSinceThePoint_ComesBackOnRequest) {
   for (const uint64_t ttl_seconds : {0u, 60u}) {
     const KeyComparison revived = compared({{"a", kPassedMs}}, kNoKey, ttl_seconds);
     EXPECT_EQ(revived.difference, Difference::kMissing);
-    EXPECT_EQ(revived.ttl_seconds, ttl_seconds);
+    EXPECT_EQ(revived.expires_ms, ttl_seconds == 0 ? 0 : kPresentMs + 60'000);
   }
   EXPECT_EQ(compared({{"a", kPassedMs}}, {{"b"}}, 0).difference, Difference::kChanged);
-  EXPECT_EQ(difference_of({{"a", kPassedMs}}, {{"a"}}), Difference::kEqual);
+  EXPECT_EQ(compared({{"a", kPassedMs}}, {{"a"}}, 0).difference, Difference::kEqual);
   EXPECT_EQ(compared({{"a", kPointMs}}, kNoKey, 0).difference, Difference::kAbsent);
 }
 
@@ -90,12 +90,14 @@ TEST(CompareKey, ExpiredKeyThatTheClusterHasNotRemovedYet_CountsAsMissing) {
 // As in Redis's pull request 7472.
 TEST(CompareKey, ExpiredKeyThatAMistakeHasMadePermanent_IsDeleted) {
   EXPECT_EQ(difference_of({{"a", kPassedMs}}, {{"wrong"}}), Difference::kExtra);
+  EXPECT_EQ(difference_of({{"a", kPassedMs}}, {{"a"}}), Difference::kExtra);
+  EXPECT_EQ(compared({{"a", kPassedMs}}, {{"a"}}, 60).expires_ms, kPresentMs + 60'000);
 }
 
 // In Kvrocks's pull request 1705, a key that expired in that very millisecond became permanent.
 TEST(CompareKey, KeyThatIsAboutToExpire_NeverBecomesPermanent) {
   EXPECT_EQ(difference_of({{"a", kPresentMs}}, kNoKey), Difference::kExpired);
-  EXPECT_EQ(compared({{"a", kPresentMs + 1}}, kNoKey).ttl_seconds, 1u);
+  EXPECT_EQ(compared({{"a", kPresentMs + 1}}, kNoKey).expires_ms, kPresentMs + 1);
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ class FirstCheckpoint final : public backup::FeedConsumer {
   Status resume(const std::string& /*position*/) override { return chain_.continue_after(end_); }
   Status take(std::span<const backup::KeyChange> changes) override { return chain_.add(changes); }
   Status checkpoint(const backup::Checkpoint& checkpoint) override {
-    MR_RETURN_IF_ERROR(chain_.write(checkpoint));
+    MR_RETURN_IF_ERROR(chain_.write(checkpoint).status());
     return {StatusCode::kCancelled, "one point is enough"};
   }
   Status note_idle(const backup::Checkpoint& idle) override { return checkpoint(idle); }

@@ -18,12 +18,20 @@ void fields(Io& io, T& start) {
   io.require(!start.previous || start.previous->segment.time_ms <= start.previous->time_ms);
 }
 
+template <class Io, MaybeConst<Lineage> T>
+void fields(Io& io, T& lineage) {
+  io(lineage.epoch, lineage.history, lineage.location_id, lineage.follows, lineage.rivals);
+  io.require(backup::is_epoch(lineage.epoch) && backup::is_epoch(lineage.history));
+  io.require(lineage.rivals.size() <= Lineage::kRivalsMax);
+}
+
 namespace {
 
 constexpr std::string_view kIdentityMagic = "MRMTCONT";
 constexpr std::string_view kStartMagic = "MRMTSEGM";
 constexpr uint32_t kVersionWithId = 2;
 constexpr uint32_t kVersionWithSequences = 2;
+constexpr uint32_t kVersionWithEpoch = 3;
 
 std::string change_file_name(const Point& point) {
   return absl::StrCat(absl::Dec(point.number, absl::kZeroPad10), "-", compact_time(point.time_ms));
@@ -82,43 +90,58 @@ Status check_preamble(std::string_view bytes, std::string_view magic) {
           "a newer version of multiraft has written it, so use a newer multiraftctl"};
 }
 
+/// A location in the first epoch keeps its file, so that no upgrade has to replace it.
 std::string encode(const Identity& identity) {
   const std::string common = encode_fields(identity.cluster, identity.name);
   if (identity.id.empty()) return preamble(kIdentityMagic) + common;
-  return preamble(kIdentityMagic, kVersionWithId) + common + encode_fields(identity.id);
+  if (identity.epoch == backup::kFirstEpoch) {
+    return preamble(kIdentityMagic, kVersionWithId) + common + encode_fields(identity.id);
+  }
+  return preamble(kIdentityMagic, kVersionWithEpoch) + common +
+         encode_fields(identity.id, identity.epoch);
 }
 
 std::string encode(const SegmentStart& start) {
   if (start.id.sequence == 0) return preamble(kStartMagic) + encode_fields(start);
-  return preamble(kStartMagic, kVersionWithSequences) +
-         encode_fields(start, start.id.sequence, start.previous.value_or(Point()).segment.sequence,
-                       start.base.value_or(RunId()).sequence);
+  const std::string common =
+      encode_fields(start, start.id.sequence, start.previous.value_or(Point()).segment.sequence,
+                    start.base.value_or(RunId()).sequence);
+  if (!start.lineage) return preamble(kStartMagic, kVersionWithSequences) + common;
+  return preamble(kStartMagic, kVersionWithEpoch) + common + encode_fields(*start.lineage);
 }
 
 Result<Identity> decode_identity(std::string_view bytes) {
-  const bool has_id = bytes.starts_with(preamble(kIdentityMagic, kVersionWithId));
+  const bool has_epoch = bytes.starts_with(preamble(kIdentityMagic, kVersionWithEpoch));
+  const bool has_id = has_epoch || bytes.starts_with(preamble(kIdentityMagic, kVersionWithId));
   if (!has_id) MR_RETURN_IF_ERROR(check_preamble(bytes, kIdentityMagic));
-  bytes.remove_prefix(kPreambleBytes);
+  ByteReader in(bytes.substr(kPreambleBytes));
+  FieldDecoder read(in);
   Identity identity;
-  const bool is_decoded = has_id
-                              ? decode_fields(bytes, identity.cluster, identity.name, identity.id)
-                              : decode_fields(bytes, identity.cluster, identity.name);
-  if (!is_decoded || identity.name.empty() || has_id == identity.id.empty())
-    return malformed_file();
+  read(identity.cluster, identity.name);
+  if (has_id) read(identity.id);
+  if (has_epoch) read(identity.epoch);
+  read.require(!identity.name.empty() && has_id != identity.id.empty());
+  read.require(backup::is_epoch(identity.epoch));
+  read.require(has_epoch != (identity.epoch == backup::kFirstEpoch));
+  if (!in.complete()) return malformed_file();
   return identity;
 }
 
 Result<SegmentStart> decode_start(std::string_view bytes) {
-  const bool has_sequences = bytes.starts_with(preamble(kStartMagic, kVersionWithSequences));
+  const bool has_lineage = bytes.starts_with(preamble(kStartMagic, kVersionWithEpoch));
+  const bool has_sequences =
+      has_lineage || bytes.starts_with(preamble(kStartMagic, kVersionWithSequences));
   if (!has_sequences) MR_RETURN_IF_ERROR(check_preamble(bytes, kStartMagic));
-  bytes.remove_prefix(kPreambleBytes);
+  ByteReader in(bytes.substr(kPreambleBytes));
+  FieldDecoder read(in);
   SegmentStart start;
   uint64_t own = 0;
   uint64_t of_previous = 0;
   uint64_t of_base = 0;
-  const bool is_decoded = has_sequences ? decode_fields(bytes, start, own, of_previous, of_base)
-                                        : decode_fields(bytes, start);
-  if (!is_decoded || (!start.previous && of_previous > 0) || (!start.base && of_base > 0)) {
+  read(start);
+  if (has_sequences) read(own, of_previous, of_base);
+  if (has_lineage) read(start.lineage.emplace());
+  if (!in.complete() || (!start.previous && of_previous > 0) || (!start.base && of_base > 0)) {
     return malformed_file();
   }
   start.id.sequence = own;

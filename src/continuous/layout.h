@@ -7,8 +7,11 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
+#include "backup/archive.h"
 #include "base/field_codec.h"
+#include "continuous/head.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
@@ -23,6 +26,11 @@ inline const std::string kStartFile = "START";
 inline const std::string kSavedFile = "SAVED";
 /// An empty file in a segment that a running follower has begun only for its last point.
 inline const std::string kLastFile = "LAST";
+/// Followed by the number of a change file, it names an empty file in a segment. The pause before
+/// that point is a gap, however short it is, because keys have changed in it.
+inline const std::string kGapPrefix = "GAP-";
+/// An empty file in a set that was saved between two regular ones. Retention keeps only the newest.
+inline const std::string kInterimFile = "INTERIM";
 /// Ends the name of an empty file beside one that `verify` has found damaged. It is only a reason
 /// to read that file, so it does no harm once the file has been repaired.
 inline const std::string kSuspectSuffix = ".suspect";
@@ -69,7 +77,21 @@ struct Identity {
   ClusterId cluster;
   std::string name;  ///< Of the feed, and of the cluster's record of this backup.
   std::string id{};  ///< Random. Empty if 0.4.0 has written the file.
+  /// The epoch that the location has begun with, or has adopted last. It names the history.
+  std::string epoch = backup::kFirstEpoch;
   friend bool operator==(const Identity&, const Identity&) = default;
+};
+
+/// Says which history a segment belongs to. Agents write it from cluster version 7.
+struct Lineage {
+  static constexpr size_t kRivalsMax = 1'024;
+
+  std::string epoch{};         ///< The cluster's.
+  std::string history{};       ///< Identity::epoch. It differs from `epoch` after a full restore.
+  std::string location_id{};   ///< Identity::id, which a copy of the location changes.
+  Head follows{};              ///< The head before the segment was announced.
+  std::vector<Mark> rivals{};  ///< The segments that its writer knows to be from other clusters.
+  friend bool operator==(const Lineage&, const Lineage&) = default;
 };
 
 /// A segment has a base, a previous point, or both. All of its checkpoints were cut after the
@@ -82,6 +104,7 @@ struct SegmentStart {
   std::optional<RunId> base{};      ///< Its keys are those at the time of `id`.
   uint64_t every_ms = 0;            ///< The interval of the checkpoints.
   uint64_t keep_ms = 0;             ///< The retention, for a follower that is not given one.
+  std::optional<Lineage> lineage{};
   friend bool operator==(const SegmentStart&, const SegmentStart&) = default;
 };
 

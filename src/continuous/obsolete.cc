@@ -1,6 +1,7 @@
 #include "continuous/obsolete.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -127,6 +128,42 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, RunId oldest_segment
   const std::set<std::string> needed = needed_archives(catalog, oldest_segment);
   add_chains(catalog, oldest_segment, needed, obsolete);
   add_group_sets(catalog, oldest_segment, needed, obsolete);
+  return obsolete;
+}
+
+std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept) {
+  std::set<RunId> surplus;
+  for (const auto& [id, set] : catalog.group_sets()) {
+    if (set.is_interim && set.state) surplus.insert(id);
+  }
+  for (size_t i = 0; i < kept && !surplus.empty(); ++i) surplus.erase(std::prev(surplus.end()));
+  std::map<RunId, const SavedArchive*> archives;
+  for (const auto* kind : {&catalog.bases(), &catalog.group_sets()}) {
+    for (const auto& [id, saved] : *kind) {
+      if (saved.state) archives.emplace(id, &saved);
+    }
+  }
+  std::set<RunId> needed;
+  std::map<GroupId, RunId> newest;  // The groups whose newest copy so far is in a surplus set.
+  for (const auto& [id, saved] : archives) {
+    if (surplus.contains(id)) {
+      // The next group with the same id may be another one.
+      const std::set<GroupId> known = saved->known_groups();
+      for (const auto& [group, source] : newest) {
+        if (!known.contains(group)) needed.insert(source);
+      }
+      for (const backup::ArchiveFile& file : saved->groups) newest[file.group] = id;
+      continue;
+    }
+    for (const backup::ArchiveFile& file : saved->groups) newest.erase(file.group);
+    for (const auto& [group, source] : std::exchange(newest, {})) needed.insert(source);
+  }
+  for (const auto& [group, source] : newest) needed.insert(source);
+  std::vector<Obsolete> obsolete;
+  for (const RunId& id : surplus) {
+    if (needed.contains(id)) continue;
+    obsolete.push_back({groups_directory(id), true, "", Obsolete::Kind::kInterim});
+  }
   return obsolete;
 }
 

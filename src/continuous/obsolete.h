@@ -15,6 +15,7 @@ struct Obsolete {
   enum class Kind : uint8_t {
     kChain,      ///< A base or a segment. Remove it only after those before it.
     kGroups,     ///< Copies of groups that later ones have replaced.
+    kInterim,    ///< A set between two regular ones. Any restore that holds a point may need it.
     kUnfinished  ///< An archive without a MANIFEST, which a follower may still be saving.
   };
 
@@ -39,6 +40,11 @@ RunId oldest_needed_segment(const Catalog& catalog, uint64_t now_ms, uint64_t ke
 /// Keeps all that the points of `oldest_segment` and of the later segments need. The entries of
 /// each kind are ordered from old to new.
 std::vector<Obsolete> find_obsolete(const Catalog& catalog, RunId oldest_segment);
+/// About six hours of sets while a group keeps changing. A count needs no trust in any clock.
+inline constexpr size_t kInterimSetsKept = 480;
+/// The interim sets before the newest `kept`, from old to new. Those stay from which another set or
+/// a base takes a group, and those with the last copy of a group that was deleted.
+std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept = kInterimSetsKept);
 /// If it is interrupted, what remains is not taken for a damaged backup.
 Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete);
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "continuous/damage.h"
+#include "continuous/newest_registry.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -61,6 +62,7 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   archive.taken_ms = plan.point.time_ms;
   self->edition_ = plan.edition();
   archive.snapshot_ms = plan.point.time_ms;
+  archive.epoch = plan.epoch;
   return self;
 }
 
@@ -100,6 +102,11 @@ Result<registry::RegistryView> PointSource::read_registry() {
   Result<registry::RegistryView> view = source_of(registry::kRegistryGroup).read_registry();
   if (!view) return explain(view.status());
   return view;
+}
+
+Result<std::vector<registry::RegistryView>> PointSource::read_later_registries(bool accepts_older) {
+  if (location_ == nullptr) return Source::read_later_registries(accepts_older);
+  return read_newest_registries(*location_, point_, accepts_older);
 }
 
 Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {

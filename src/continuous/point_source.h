@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "backup/key_span.h"
 #include "backup/source.h"
@@ -31,6 +32,7 @@ class PointSource final : public backup::Source {
   const backup::Archive& archive() const override { return archive_; }
   uint64_t edition() const override { return edition_; }
   Result<registry::RegistryView> read_registry() override;
+  Result<std::vector<registry::RegistryView>> read_later_registries(bool accepts_older) override;
   Result<backup::StateSummary> read(const backup::ArchiveFile& file,
                                     const backup::RecordSink& sink) override;
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
+#include <span>
 #include <utility>
 
 #include "backup/answers.h"
@@ -17,6 +18,7 @@ namespace {
 
 // The cluster refuses more.
 constexpr size_t kReportedGroupsMax = 64;
+constexpr size_t kReportedGapsMax = 32;
 
 std::string record_path(const std::string& name) {
   return "/v1/backups/" + client::percent_encode(name);
@@ -68,7 +70,23 @@ Record record_from(const responses::BackupRecord& shown) {
       .verified_ms = reported_time(shown.verified_at),
       .verify_error = shown.verify_error.value_or(""),
       .awaits_repair = shown.damaged.value_or(false),
+      .has_checks = shown.cluster_epoch.has_value(),
+      .cluster_epoch = shown.cluster_epoch.value_or(""),
+      .cluster_epoch_parent = shown.cluster_epoch_parent.value_or(""),
+      .cluster_epoch_began_ms = reported_time(shown.cluster_epoch_began_at),
+      .is_epoch_of_restore = shown.epoch_of_restore.value_or(false),
+      .access_digest = shown.access_digest.value_or(0),
+      .epoch = shown.epoch.value_or(""),
+      .head = shown.head.value_or(""),
+      .scrubbed_ms = reported_time(shown.scrubbed_at),
+      .point_requests = shown.point_requests.value_or(0),
+      .point_requests_served = shown.point_requests_served.value_or(0),
+      .served_point_ms = reported_time(shown.served_point),
+      .last_point_error = shown.last_point_error.value_or(""),
   };
+  for (const responses::BackupGap& gap : shown.gaps.value_or(std::vector<responses::BackupGap>())) {
+    record.gaps.push_back({reported_time(gap.from), reported_time(gap.until)});
+  }
   if (!shown.groups) return record;
   for (const responses::SavedGroup& group : *shown.groups) {
     record.groups.push_back({GroupId(group.id), reported_time(group.saved_at)});
@@ -142,8 +160,33 @@ boost::json::object all_fields(const Report& report) {
   return body;
 }
 
-/// A node of a newer release drops the fields that the cluster version lacks.
-bool is_node_of_0_4(const Result<client::Response>& response) {
+boost::json::object check_fields(const Report& report) {
+  boost::json::object checks{{"agent_version", kNewestClusterVersion}};
+  if (!report.epoch.empty()) checks["epoch"] = report.epoch;
+  if (report.head) checks["head"] = *report.head;
+  if (report.previous_head) checks["previous_head"] = *report.previous_head;
+  if (report.gaps) {
+    const std::span<const Gap> gaps(*report.gaps);
+    boost::json::array list;
+    for (const Gap& gap : gaps.last(std::min(gaps.size(), kReportedGapsMax))) {
+      list.push_back(boost::json::object{{"from", time_text(gap.from_ms)},
+                                         {"until", time_text(gap.until_ms)}});
+    }
+    checks["gaps"] = std::move(list);
+    checks["gap_count"] = gaps.size();
+  }
+  put_seconds(checks, "verify_max_age", report.verify_max_age_seconds);
+  if (report.scrubbed_ms) checks["scrubbed_at"] = time_or_null(*report.scrubbed_ms);
+  if (report.point_requests_served != 0) {
+    checks["point_requests_served"] = report.point_requests_served;
+    checks["served_point"] = time_or_null(report.served_point_ms);
+  }
+  if (report.last_point_error) checks["last_point_error"] = reportable(*report.last_point_error);
+  return checks;
+}
+
+/// Only a node of an earlier release refuses a field. Others drop what the cluster version lacks.
+bool has_unknown_field(const Result<client::Response>& response) {
   return response && response->status == 400 &&
          response->body.find("unknown field") != std::string::npos;
 }
@@ -196,9 +239,15 @@ backup::MaybeFailure send_report(client::Client& client, const Report& report, R
     }
   }
   const std::string path = record_path(report.name);
-  Result<client::Response> response = client.call(json_request("PUT", path, all_fields(report)));
-  if (is_node_of_0_4(response)) {
-    boost::json::object body = basic_fields(report);
+  boost::json::object body = all_fields(report);
+  body["checks"] = check_fields(report);
+  Result<client::Response> response = client.call(json_request("PUT", path, body));
+  if (has_unknown_field(response)) {
+    body.erase("checks");
+    response = client.call(json_request("PUT", path, body));
+  }
+  if (has_unknown_field(response)) {
+    body = basic_fields(report);
     const uint64_t newest_ms = report.period ? report.period->newest_ms : 0;
     if (newest_ms != 0) body["restore_point"] = time_text(newest_ms);
     response = client.call(json_request("PUT", path, body));
@@ -215,6 +264,14 @@ bool is_wrong_location(const backup::Failure& failure) {
   return backup::has_code(failure, "wrong_location");
 }
 
+bool is_wrong_epoch(const backup::Failure& failure) {
+  return backup::has_code(failure, "wrong_epoch");
+}
+
+bool is_wrong_head(const backup::Failure& failure) {
+  return backup::has_code(failure, "wrong_head");
+}
+
 backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name) {
   std::optional<Record> record;
   if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
@@ -227,6 +284,11 @@ backup::MaybeFailure discard_unused_record(client::Client& client, const std::st
 
 backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record) {
   return send_event(client, name, {{"type", "base_requested"}}, record);
+}
+
+backup::MaybeFailure request_point(client::Client& client, const std::string& name,
+                                   Record& record) {
+  return send_event(client, name, {{"type", "point_requested"}}, record);
 }
 
 backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record) {

@@ -31,6 +31,13 @@ struct SavedGroup {
   friend bool operator==(const SavedGroup&, const SavedGroup&) = default;
 };
 
+/// The times of two restore points between which no agent has saved any.
+struct Gap {
+  uint64_t from_ms = 0;
+  uint64_t until_ms = 0;
+  friend bool operator==(const Gap&, const Gap&) = default;
+};
+
 /// The record keeps the value of each field that is absent.
 struct Report {
   std::string name{};
@@ -65,6 +72,24 @@ struct Report {
   uint64_t base_requests_served = 0;
   /// What is failing now. Empty text says that nothing is. It is shortened and made printable.
   std::optional<std::string> error{};
+
+  // -- A cluster below version 7 ignores these.
+  /// The epoch that the agent is saving. The report is refused unless it is empty or the cluster's.
+  std::string epoch{};
+  /// What the agent is about to write: at most 256 printable bytes.
+  std::optional<std::string> head{};
+  /// With `head`: the report is refused unless the record has one of the two.
+  std::optional<std::string> previous_head{};
+  std::optional<std::vector<Gap>> gaps{};  ///< All, oldest first. The record keeps the 32 newest.
+  /// Of `scrubbed_ms`. Until there is one, it counts from the first report that has promised it.
+  std::optional<uint64_t> verify_max_age_seconds{};
+  std::optional<uint64_t> scrubbed_ms{};  ///< When the last complete pass over all files began.
+  /// Record::point_requests as it was before the point `served_point_ms` was cut. It never falls.
+  uint64_t point_requests_served = 0;
+  uint64_t served_point_ms = 0;
+  /// Set it before trying to save the last point. Health shows it once the turn is given up, or 25
+  /// seconds later. Empty text clears it, and so does a later report with a newer restore point.
+  std::optional<std::string> last_point_error{};
 };
 
 struct Record {
@@ -95,6 +120,23 @@ struct Record {
   std::string verify_error{};  ///< Empty if it has passed.
   bool awaits_repair = false;
 
+  /// False below cluster version 7, where the record has none of the following.
+  bool has_checks = false;
+  std::string cluster_epoch{};
+  std::string cluster_epoch_parent{};
+  uint64_t cluster_epoch_began_ms = 0;  ///< 0 for the first epoch.
+  bool is_epoch_of_restore = false;
+  uint64_t access_digest = 0;  ///< See registry::access_digest().
+  std::string epoch{};
+  std::string head{};
+  std::vector<Gap> gaps{};
+  uint64_t scrubbed_ms = 0;
+  uint64_t point_requests = 0;
+  uint64_t point_requests_served = 0;
+  uint64_t served_point_ms = 0;
+  std::string last_point_error{};
+
+  bool wants_point() const { return point_requests > point_requests_served; }
   bool wants_base() const { return base_requests > base_requests_served; }
   /// The last `verify` has found damage, and no base has been saved in response yet.
   bool is_damaged() const { return awaits_repair; }
@@ -113,6 +155,10 @@ backup::MaybeFailure send_report(client::Client& client, const Report& report, R
 bool is_turn_taken(const backup::Failure& failure);
 /// The record expects another location id, until `backup forget` deletes it.
 bool is_wrong_location(const backup::Failure& failure);
+/// The cluster is not in the epoch of the report.
+bool is_wrong_epoch(const backup::Failure& failure);
+/// See Report::previous_head.
+bool is_wrong_head(const backup::Failure& failure);
 
 /// Deletes the record if it has neither a location id nor a restore point. A follower calls this
 /// for the name that it has guessed, when its location turns out to have another one.
@@ -122,6 +168,8 @@ backup::MaybeFailure discard_unused_record(client::Client& client, const std::st
 // backup::is_too_old() recognizes.
 
 backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
+/// Needs a record with Record::has_checks.
+backup::MaybeFailure request_point(client::Client& client, const std::string& name, Record& record);
 /// Ends the report of lost history, and of damage that needs no new base.
 backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record);
 /// `error` is empty if the location is intact; with `needs_base`, it also requests a base.

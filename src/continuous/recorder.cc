@@ -6,6 +6,7 @@
 #include "client/problem.h"
 #include "continuous/change_file.h"
 #include "continuous/last_point.h"
+#include "continuous/overflow_file.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -15,7 +16,7 @@ namespace {
 /// this interval, so an idle backup stays recent for health, and one whose stream has stalled does
 /// not. Below cluster version 6 the follower connects again instead, which brings a checkpoint, and
 /// also shows when the cluster has been upgraded.
-constexpr int64_t kIdleRefreshNs = 15 * env::kSecond;
+constexpr int64_t kIdleRefreshNs = kIdleRefreshMs * env::kMillisecond;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
 
 }  // namespace
@@ -26,10 +27,13 @@ Recorder::Recorder(Workplace& place, backup::SnapshotHolder& snapshots)
       stream_client_(place.clients.make()),
       client_(place.clients.make()),
       chain_(place),
-      archiver_(place, snapshots) {}
+      archiver_(place, snapshots),
+      point_requests_(place, archiver_) {}
 
 backup::Failure Recorder::run() {
   MR_RETURN_IF_ERROR(resume_chain());
+  has_resumed_ = true;
+  point_requests_.start();
   for (;;) {
     MR_RETURN_IF_ERROR(place_.clients.check_running());
     if (is_finishing_) {
@@ -53,7 +57,7 @@ Status Recorder::resume_chain() {
   std::optional<ChainEnd> end;
   std::optional<Catalog> catalog;
   MR_RETURN_IF_ERROR(place_.persist([&]() -> Status {
-    Result<Catalog> loaded = Catalog::load(place_.storage);
+    Result<Catalog> loaded = Catalog::load(place_.storage, {}, &place_.env);
     if (!loaded) return loaded.status();
     Result<std::optional<ChainEnd>> found = find_end(catalog.emplace(std::move(*loaded)));
     if (found) end = std::move(*found);
@@ -62,6 +66,7 @@ Status Recorder::resume_chain() {
   // This comes before the first write, so that retention can free a location that is full.
   archiver_.start(*catalog);
   catalog.reset();
+  remove_overflow_files(place_.storage);
   if (end) MR_RETURN_IF_ERROR(chain_.continue_after(*end));
   publish_end();
   return Status::ok();
@@ -111,14 +116,17 @@ backup::MaybeFailure Recorder::read_feed() {
                                         .checkpoint_ns = place_.options.every_ns,
                                         .takes_over = true,
                                         .reports_idle = true,
-                                        .makes_compact = true},
+                                        .makes_compact = true,
+                                        .has_heartbeats = true},
                     consumer);
   }
   backup::Failure end = reader_->run(chain_.end().position);
   if (is_interrupted_ || is_finishing_) return std::nullopt;
-  if (backup::is_history_gone(end) || backup::has_code(end, "no_such_feed")) {
+  const bool is_gone = backup::is_history_gone(end) || backup::has_code(end, "no_such_feed");
+  if (std::exchange(is_out_of_room_, false) || is_gone) {
     place_.options.log(
-        "the cluster no longer has the changes after " + time_text(chain_.end().point.time_ms) +
+        std::string(is_gone ? "the cluster no longer has" : "there is no room for") +
+        " the changes after " + time_text(chain_.end().point.time_ms) +
         ", so the next restore point will be a new base: " + backup::status_of(end).message());
     chain_.abandon();
     reader_.reset();
@@ -158,12 +166,45 @@ backup::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& s
   return std::nullopt;
 }
 
-/// The stream may wait ten seconds for its next event, so this reads the feed on a new connection.
-/// If the stream acknowledges one more point meanwhile, the second attempt begins after that.
+/// The error is reported first, so that it also stays if the process is killed or gives up.
 Status Recorder::finish() {
+  report_last_point("the agent has begun to stop, and has not saved its last changes");
+  const Status confirmed = place_.reporter.confirm();
+  const Status saved = confirmed ? save_last_changes() : confirmed;
+  if (saved.code() == StatusCode::kCancelled) return saved;
+  report_last_point(saved ? "" : saved.message());
+  return saved;
+}
+
+void Recorder::report_last_point(std::string error) {
+  place_.reporter.update([&](Report& report) { report.last_point_error = std::move(error); });
+}
+
+/// The signal may come just after the turn has begun.
+Status Recorder::await_chain() {
+  while (!place_.reporter.is_stuck()) {
+    if (has_resumed_) return Status::ok();
+    MR_RETURN_IF_ERROR(place_.clients.pause(50 * env::kMillisecond));
+  }
+  return {StatusCode::kUnavailable, "the backup is not advancing"};
+}
+
+/// A base that has only just been saved needs its check before a set can refer to it.
+Status Recorder::save_last_groups() {
+  const env::MonotonicTime deadline = place_.env.clock().now() + 2 * env::kSecond;
+  for (;;) {
+    Status saved = archiver_.save_changed_groups();
+    if (saved || place_.env.clock().now() >= deadline) return saved;
+    MR_RETURN_IF_ERROR(place_.clients.pause(100 * env::kMillisecond));
+  }
+}
+
+/// The stream may be waiting for its node, so this reads the feed on a new connection. If the
+/// stream acknowledges one more point meanwhile, the second attempt begins after that.
+Status Recorder::save_last_changes() {
+  MR_RETURN_IF_ERROR(await_chain());
   is_finishing_ = true;
   if (!archiver_.is_restorable()) return {StatusCode::kNotFound, "no base is complete yet"};
-  MR_RETURN_IF_ERROR(place_.reporter.confirm());
   Result<Point> last = Status(StatusCode::kNotFound, "the feed is lost");
   for (int attempt = 0; attempt < 2 && !last; ++attempt) {
     std::optional<ChainEnd> end;
@@ -176,9 +217,8 @@ Status Recorder::finish() {
   if (!last) return last.status();
   archiver_.note_point(*last);
   (void)place_.reporter.confirm();
-  archiver_.save_changed_groups();
+  MR_RETURN_IF_ERROR(save_last_groups());
   place_.options.log("saved the last restore point, " + time_text(last->time_ms));
-  archiver_.save_ages();
   return Status::ok();
 }
 
@@ -204,19 +244,30 @@ Status Recorder::take(std::span<const backup::KeyChange> changes) {
       may_interrupt && !chain_.has_changes() && (is_stale || archiver_.wants_snapshot());
   if (is_interrupted_ || is_finishing_)
     return {StatusCode::kCancelled, "the stream is interrupted"};
-  return chain_.add(changes);
+  const Status added = chain_.add(changes);
+  is_out_of_room_ = added.code() == StatusCode::kNoSpace;
+  return added;
 }
 
 Status Recorder::checkpoint(const backup::Checkpoint& checkpoint) {
-  MR_RETURN_IF_ERROR(chain_.write(checkpoint));
+  const Result<bool> is_after_gap = chain_.write(checkpoint);
+  if (!is_after_gap) return is_after_gap.status();
   publish_end();
+  if (*is_after_gap) archiver_.note_gap();
+  point_requests_.note_point(chain_.end().point);
   is_caught_up_ = true;
   if (std::exchange(is_outage_noted_, false)) place_.options.log("the cluster is available again");
   return reader_->has_own_stream() ? resume(checkpoint.position) : Status::ok();
 }
 
 Status Recorder::note_idle(const backup::Checkpoint& checkpoint) {
-  return place_.env.clock().now() >= refresh_at_ ? this->checkpoint(checkpoint) : Status::ok();
+  chain_.note_idle(checkpoint);
+  {
+    const MutexLock lock(mutex_);
+    end_ = chain_.end();
+  }
+  const bool is_due = place_.env.clock().now() >= refresh_at_ || point_requests_.needs_point();
+  return is_due ? this->checkpoint(checkpoint) : Status::ok();
 }
 
 void Recorder::note_outage(const backup::Failure& failure) {

@@ -11,6 +11,7 @@
 #include "continuous/archiver.h"
 #include "continuous/catalog.h"
 #include "continuous/chain_writer.h"
+#include "continuous/point_requests.h"
 #include "continuous/workplace.h"
 
 namespace multiraft::continuous {
@@ -24,11 +25,18 @@ class Recorder final : private backup::FeedConsumer {
   /// Continues where the location ends, and runs until the turn ends, or until a failure that
   /// waiting cannot cure. Call it once.
   backup::Failure run();
-  /// Halts the stream, and saves a last point and the groups that have changed. Call it once, on
-  /// another thread, and end the turn afterwards.
+  /// Halts the stream, and saves a last point and the groups that have changed. The record has a
+  /// `last_point_error` until that has succeeded. Call it once, on another thread, and end the turn
+  /// afterwards.
   Status finish();
+  /// May follow finish(), so that the next agent knows how old the files are.
+  void save_ages() { archiver_.save_ages(); }
 
  private:
+  Status await_chain();
+  Status save_last_changes();
+  Status save_last_groups();
+  void report_last_point(std::string error);
   /// Nothing if the last point of the location cannot be restored.
   Result<std::optional<ChainEnd>> find_end(const Catalog& catalog);
   Status resume_chain();
@@ -44,6 +52,8 @@ class Recorder final : private backup::FeedConsumer {
   Status take(std::span<const backup::KeyChange> changes) override;
   Status checkpoint(const backup::Checkpoint& checkpoint) override;
   Status note_idle(const backup::Checkpoint& checkpoint) override;
+  void note_connection() override { point_requests_.note_connection(); }
+  bool wants_checkpoint() override { return point_requests_.needs_connection(); }
   void note_outage(const backup::Failure& failure) override;
 
   Workplace& place_;
@@ -56,10 +66,13 @@ class Recorder final : private backup::FeedConsumer {
   bool is_caught_up_ = false;  ///< The current run of the reader has had a checkpoint.
   bool is_interrupted_ = false;
   bool is_outage_noted_ = false;
-  std::atomic<bool> is_finishing_{false};
+  bool is_out_of_room_ = false;
+  std::atomic<bool> has_resumed_{false};
+  std::atomic<bool> is_finishing_{false};  ///< The stream is halted.
   Mutex mutex_;
   std::optional<ChainEnd> end_ MR_GUARDED_BY(mutex_);
   Archiver archiver_;
+  PointRequests point_requests_;
 };
 
 }  // namespace multiraft::continuous

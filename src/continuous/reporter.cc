@@ -25,12 +25,6 @@ bool has_been_silent(const Record& record, env::Clock& clock) {
   return record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < now_ms;
 }
 
-/// A copy is as old as its interval when the next one begins, and saving may take as long again.
-uint64_t max_age_of_copies(int64_t every_ns, const FollowOptions& options) {
-  if (options.max_age_seconds == 0) return 0;
-  return 2 * static_cast<uint64_t>(every_ns / env::kSecond) + options.max_age_seconds;
-}
-
 }  // namespace
 
 Reporter::Reporter(const backup::Clients& clients, const FollowOptions& options)
@@ -63,13 +57,17 @@ backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
   report.follower = std::move(follower);
   report.replaces = replaces;
   report.max_age_seconds = options_.max_age_seconds;
-  report.base_max_age_seconds = max_age_of_copies(options_.base_every_ns, options_);
-  report.groups_max_age_seconds = max_age_of_copies(options_.groups_every_ns, options_);
+  report.base_max_age_seconds = options_.max_age_of_copies(options_.base_every_ns);
+  if (!report.groups_max_age_seconds) {
+    report.groups_max_age_seconds = options_.max_age_of_copies(options_.groups_every_ns);
+  }
   Record record;
   const env::MonotonicTime sent_at = clock_.now();
   backup::MaybeFailure failure = send_report(*client_, report, record);
-  if (!failure) accepted_at_ = sent_at;
   const MutexLock lock(mutex_);
+  if (failure || clock_.now() - accepted_at_ >= kMissedReportsMax * interval_ns_) ++interruptions_;
+  if (!failure) accepted_at_ = sent_at;
+  if (!failure) contents_.previous_head = report.head;
   if (!failure) record_ = std::move(record);
   // A standby could do no better while the cluster is down.
   if (failure && !are_writes_failing_) restart_patience();
@@ -83,18 +81,30 @@ void Reporter::announce(const std::string& name) {
   });
 }
 
-backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<void()> on_lost) {
+backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<void()> on_lost,
+                                       Inspect inspect) {
   for (bool is_outage_noted = false;;) {
     backup::MaybeFailure failure;
-    bool is_active = false;
+    std::optional<Record> record;
+    bool may_take = false;
     thread_->run_and_wait([&] {
       name_ = name;
-      failure = try_to_acquire();
+      failure = read_record(*client_, name_, record);
+      may_take = !failure && is_free(record.value_or(Record()));
+    });
+    // This may wait for the storage, so it must not hold up the thread.
+    if (record) {
+      if (backup::MaybeFailure refusal = inspect(*record, may_take)) return refusal;
+    }
+    bool is_active = false;
+    thread_->run_and_wait([&] {
+      if (may_take) failure = try_to_acquire(record);
       is_active = is_active_;
       // The other follower cannot report during an outage either.
       if (failure) other_seen_at_ = clock_.now();
       if (!is_active) return;
       is_vacant_ = false;
+      is_standing_by_ = false;
       on_lost_ = std::move(on_lost);
       schedule_report();
       const MutexLock lock(mutex_);
@@ -112,26 +122,29 @@ backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<vo
   }
 }
 
-backup::MaybeFailure Reporter::try_to_acquire() {
-  std::optional<Record> record;
-  if (backup::MaybeFailure failure = read_record(*client_, name_, record)) return failure;
-  const std::string follower = record ? record->follower : "";
-  if (!follower.empty() && follower != id_) {
+bool Reporter::is_free(const Record& record) {
+  const std::string& follower = record.follower;
+  is_standing_by_ = !follower.empty() && follower != id_;
+  if (is_standing_by_) {
     const env::MonotonicTime now = clock_.now();
     const int64_t patience_ns = kMissedReportsMax * interval_ns_;
     // Clocks are trusted only once, so that wrong ones cannot make two followers take turns.
-    const bool has_long_ended = other_follower_.empty() && has_been_silent(*record, clock_);
+    const bool has_long_ended = other_follower_.empty() && has_been_silent(record, clock_);
     if (follower != other_follower_ && !has_long_ended) {
-      options_.log("standing by for agent " + follower + " of " + record->location +
+      options_.log("standing by for agent " + follower + " of " + record.location +
                    ", and taking over when it has not reported for " +
                    rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
     }
-    if (follower != other_follower_ || record->reports != other_reports_) other_seen_at_ = now;
+    if (follower != other_follower_ || record.reports != other_reports_) other_seen_at_ = now;
     other_follower_ = follower;
-    other_reports_ = record->reports;
-    if (!has_long_ended && now - other_seen_at_ < patience_ns) return std::nullopt;
+    other_reports_ = record.reports;
+    if (!has_long_ended && now - other_seen_at_ < patience_ns) return false;
   }
-  backup::MaybeFailure failure = send(id_, follower);
+  return true;
+}
+
+backup::MaybeFailure Reporter::try_to_acquire(const std::optional<Record>& record) {
+  backup::MaybeFailure failure = send(id_, record ? record->follower : "");
   is_active_ = !failure;
   if (!failure || !is_turn_taken(*failure)) return failure;
   // Either another follower was faster, or the cluster has too many records to add this one.
@@ -148,7 +161,7 @@ void Reporter::schedule_report() {
 }
 
 Status Reporter::report() {
-  const Status lost(StatusCode::kCancelled, "another backup agent has taken over");
+  Status lost(StatusCode::kCancelled, "another backup agent has taken over");
   if (!is_active_) return lost;
   const auto give_up = [&] {
     is_active_ = false;
@@ -164,6 +177,7 @@ Status Reporter::report() {
     const backup::MaybeFailure unread = read_record(*client_, name_, record);
     if (unread) {
       const MutexLock lock(mutex_);
+      ++interruptions_;
       if (!are_writes_failing_) restart_patience();
       return backup::status_of(*unread);
     }
@@ -176,9 +190,72 @@ Status Reporter::report() {
   }
   if (is_vacant_ && !was_vacant) options_.log("there is no progress, so a standby may take over");
   const backup::MaybeFailure failure = is_vacant_ ? send("", id_) : send(id_, "");
-  if (!failure) return Status::ok();
-  if (!is_turn_taken(*failure) && !is_wrong_location(*failure)) return backup::status_of(*failure);
+  bool ignores_head = false;
+  {
+    const MutexLock lock(mutex_);
+    // Such a cluster has returned to a state from before its upgrade.
+    ignores_head = !failure && !contents_.epoch.empty() && !record_.has_checks;
+  }
+  if (!failure && !ignores_head) return Status::ok();
+  if (ignores_head || is_wrong_epoch(*failure)) {
+    lost = Status(StatusCode::kCancelled, "the cluster is in another epoch now");
+  } else if (is_wrong_head(*failure)) {
+    lost = Status(StatusCode::kCancelled,
+                  "the cluster's record of this backup has changed, so the agent begins again");
+  } else if (!is_turn_taken(*failure) && !is_wrong_location(*failure)) {
+    return backup::status_of(*failure);
+  }
   return give_up();
+}
+
+void Reporter::bind(const Record& record, Head head) {
+  // No report may be in progress, because its response would count for this head.
+  thread_->run_and_wait([&] {
+    const MutexLock lock(mutex_);
+    contents_.location_id = record.location_id;
+    contents_.epoch = record.cluster_epoch;
+    contents_.previous_head = record.head;
+    contents_.head = head.text();
+    head_ = std::move(head);
+  });
+}
+
+Result<Head> Reporter::announce_point(const Point& point) {
+  Head before;
+  Status announced;
+  const auto propose = [&]() -> Status {
+    const MutexLock lock(mutex_);
+    before = head_;
+    const std::optional<Head> next = head_.with(point);
+    if (!next) return {StatusCode::kCancelled, "the agent has begun a later segment"};
+    // The segment itself is there if this is a retry.
+    std::erase_if(before.marks, [&](const Mark& mark) { return mark.names(point.segment); });
+    head_ = *next;
+    contents_.head = head_.text();
+    return Status::ok();
+  };
+  const auto is_settled = [this] {
+    const MutexLock lock(mutex_);
+    return contents_.head == contents_.previous_head;
+  };
+  thread_->run_and_wait([&] {
+    // The cluster has one of two heads until it has responded, and a third could not name both.
+    if (!is_active_ || !is_settled()) announced = report();
+    if (announced) announced = propose();
+    if (announced && !is_settled()) announced = report();
+  });
+  if (!announced) return announced;
+  return before;
+}
+
+Head Reporter::head() const {
+  const MutexLock lock(mutex_);
+  return head_;
+}
+
+uint64_t Reporter::interruptions() const {
+  const MutexLock lock(mutex_);
+  return interruptions_;
 }
 
 Status Reporter::confirm() {

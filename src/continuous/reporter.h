@@ -4,22 +4,35 @@
 
 #include <absl/functional/function_ref.h>
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backup/clients.h"
 #include "backup/failure.h"
 #include "base/mutex.h"
 #include "continuous/follow_options.h"
+#include "continuous/layout.h"
 #include "continuous/record.h"
 
 namespace multiraft::continuous {
 
 /// The parts of a follower that fail independently. The record gets the error of the first one.
-enum class Duty : uint8_t { kStream, kBase, kChain, kGroups, kLargeGroups, kChecks, kRetention };
+enum class Duty : uint8_t {
+  kStream,
+  kBase,
+  kChain,
+  kGroups,
+  kLargeGroups,
+  kAccess,
+  kChecks,
+  kRetention,
+  kScrub
+};
 
 /// Reports regularly from its own thread. Its methods may be called on any thread.
 ///
@@ -27,6 +40,10 @@ enum class Duty : uint8_t { kStream, kBase, kChain, kGroups, kLargeGroups, kChec
 /// progress unless a standby has been faster.
 class Reporter {
  public:
+  /// Gets the record whenever acquire() has read it, and whether the turn is about to be taken. A
+  /// failure ends the wait.
+  using Inspect = absl::FunctionRef<backup::MaybeFailure(const Record&, bool is_free)>;
+
   /// The arguments outlive it.
   Reporter(const backup::Clients& clients, const FollowOptions& options);
   ~Reporter() { thread_->stop(); }
@@ -37,8 +54,16 @@ class Reporter {
   /// has the turn.
   void announce(const std::string& name);
   /// Waits until no other follower has the turn. `on_lost` is called at most once, on another
-  /// thread, when another follower has taken over; never after release().
-  backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost);
+  /// thread, when another follower has taken over, or the cluster has left the turn's history;
+  /// never after release().
+  backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost,
+                               Inspect inspect);
+  /// From now on, the cluster accepts the reports of this turn only while it is in the epoch of
+  /// `record`, and has the head that they have given it. `head` replaces that of `record`.
+  void bind(const Record& record, Head head);
+  /// Adds a point to the head, which has to succeed before its file is written. Returns the head
+  /// before that. kCancelled if the turn has ended, or has announced a later segment.
+  Result<Head> announce_point(const Point& point);
   /// Reports now, and fails unless this follower is still the active one.
   Status confirm();
   /// Lets the next follower begin at once.
@@ -56,14 +81,22 @@ class Reporter {
   void note_write(const Status& result);
   /// True if the writes fail, or the stream has been silent for long.
   bool is_stuck() const;
+  /// It has every point of this turn whose announcement has succeeded.
+  Head head() const;
+  /// Rises whenever the reports have not reached the cluster for a while.
+  uint64_t interruptions() const;
+  /// True if another follower had the turn when acquire() last saw the record.
+  bool is_standing_by() const { return is_standing_by_; }
   /// As of the last report that has succeeded.
   Record record() const;
   /// The cluster's time at that report.
   uint64_t last_time_ms() const;
 
  private:
+  /// False while another follower has the turn of `record`, and keeps reporting.
+  bool is_free(const Record& record);
   /// Nothing if it has become the active follower, or has to keep waiting.
-  backup::MaybeFailure try_to_acquire();
+  backup::MaybeFailure try_to_acquire(const std::optional<Record>& record);
   /// Without `follower`, the report leaves the turn as it is.
   backup::MaybeFailure send(std::optional<std::string> follower, const std::string& replaces);
   Status report();
@@ -75,10 +108,13 @@ class Reporter {
   const FollowOptions& options_;
   const int64_t interval_ns_;
   const std::string id_;
+  std::atomic<bool> is_standing_by_{false};
 
   mutable Mutex mutex_;
   Report contents_ MR_GUARDED_BY(mutex_);
   Record record_ MR_GUARDED_BY(mutex_);
+  Head head_ MR_GUARDED_BY(mutex_);  ///< What `contents_` propose.
+  uint64_t interruptions_ MR_GUARDED_BY(mutex_) = 0;
   std::map<Duty, std::string> errors_ MR_GUARDED_BY(mutex_);
   bool has_written_ MR_GUARDED_BY(mutex_) = false;
   bool are_writes_failing_ MR_GUARDED_BY(mutex_) = false;

@@ -19,8 +19,12 @@ std::string time_left_sentence(env::Environment& env, storage::Storage& storage,
   const uint64_t until_ms = plan.point.time_ms + keep_ms + grace_ms(keep_ms);
   const uint64_t now_ms = wall_ms(env.clock());
   if (until_ms <= now_ms) return " A running backup agent may remove the point at any time.";
+  const std::string sets =
+      plan.groups ? ", but may remove its copy of the users and groups once it has saved " +
+                        std::to_string(kInterimSetsKept) + " later ones, which can take a few hours"
+                  : "";
   return " A running backup agent keeps the point for at least " +
-         rough_duration(until_ms - now_ms) + ".";
+         rough_duration(until_ms - now_ms) + sets + ".";
 }
 
 }  // namespace

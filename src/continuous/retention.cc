@@ -3,6 +3,7 @@
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -212,16 +213,22 @@ void Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
   std::set<std::string> removed;
   // The later entries of a kind are newer, so a storage that protects one also protects them.
   std::map<Obsolete::Kind, Status> failures;
-  for (const Obsolete& obsolete : find_obsolete(catalog, oldest)) {
+  std::vector<Obsolete> entries = find_obsolete(catalog, oldest);
+  // A hold does not say which sets its restore reads.
+  if (holds.empty()) std::ranges::move(find_surplus_sets(catalog), std::back_inserter(entries));
+  for (const Obsolete& obsolete : entries) {
+    if (removed.contains(obsolete.directory)) continue;
     if (busy.contains(obsolete.directory) || failures.contains(obsolete.kind)) continue;
     if (!obsolete.is_complete_base && removed_.contains(obsolete.directory)) {
       removed.insert(obsolete.directory);
       continue;
     }
     if (!options_.confirm_turn()) return;
+    const RunId unneeded_before =
+        obsolete.kind == Obsolete::Kind::kInterim ? RunId{.sequence = UINT64_MAX} : oldest;
     Status status = obsolete.kind == Obsolete::Kind::kUnfinished
                         ? Status::ok()
-                        : check_no_new_hold(storage_, oldest, files.holds);
+                        : check_no_new_hold(storage_, unneeded_before, files.holds);
     if (status.code() == StatusCode::kConflict) return;
     if (status) status = remove_obsolete(storage_, obsolete);
     if (!status) {

@@ -95,6 +95,24 @@ class RetentionTest : public testing::Test {
   std::optional<Retention> retention_;
 };
 
+TEST_F(RetentionTest, InterimSets_AreThinnedOut_ExceptWhileARestoreHasAHold) {
+  for (size_t i = 0; i < kInterimSetsKept + 20; ++i) {
+    const RunId set = location_.add_groups(label_ms() + i, label_ms() + i);
+    if (i % 10 != 0) storage_.put(groups_directory(set) + "/" + kInterimFile, "");
+  }
+  for (size_t i = 0; i < 40; ++i) {
+    const RunId set = location_.add_groups(label_ms() + 1'000, label_ms() + 1'000);
+    storage_.put(groups_directory(set) + "/" + kInterimFile, "");
+  }
+  const std::string hold = HoldFile{tip_->segment, label_ms(), 1}.path();
+  storage_.put(hold, "");
+  restart();
+  EXPECT_EQ(location_.catalog().group_sets().size(), 540);
+  storage_.erase(hold);
+  ASSERT_TRUE(round().is_ok());
+  EXPECT_EQ(location_.catalog().group_sets().size(), kInterimSetsKept + 50);
+}
+
 TEST_F(RetentionTest, KeepsThePeriodAndItsGrace_AndLittleMore_AlsoAcrossRestarts) {
   restart();
   run_hours(40);

@@ -3,12 +3,14 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "backup/change_reader.h"
 #include "continuous/deleted_spans.h"
 #include "continuous/layout.h"
+#include "continuous/overflow_file.h"
 #include "env/external_sorter.h"
 #include "storage/storage.h"
 
@@ -18,12 +20,14 @@ namespace multiraft::continuous {
 class SegmentWriter {
  public:
   /// `env` and `storage` outlive it. The caller writes the START files. Changes beyond a few MiB
-  /// wait in `temporary_directory`.
+  /// wait in `temporary_directory`. Whenever they fill about half of it, they move to an overflow
+  /// file in `storage`, whose requests go through `retry`.
   SegmentWriter(env::Environment& env, storage::Storage& storage, std::string temporary_directory,
-                const SegmentStart& start);
+                const SegmentStart& start, RetryRequest retry = try_once);
 
   /// Continues in another segment, with the changes that it has collected.
   void move_to(const SegmentStart& start);
+  /// kNoSpace: the deleted spans alone are too many for the temporary directory.
   Status add(std::span<const backup::KeyChange> changes);
   /// Makes the changes since the last checkpoint durable. `time_ms` is after that of last().
   /// `on_progress` is called whenever the storage has accepted another MiB, and may be null.
@@ -40,20 +44,39 @@ class SegmentWriter {
 
  private:
   /// The changes since the last checkpoint.
-  struct Changes {
-    Changes(env::Environment& env, const std::string& temporary_directory);
+  class Changes {
+   public:
+    explicit Changes(const SegmentWriter& owner);
     Status add(const backup::KeyChange& change);
+    /// May be repeated.
+    Status finish();
+    Status for_each_span(SpanSink sink) const { return spans_.for_each(sink); }
     /// Leaves out the keys that a later deletion of a span has covered.
     Status for_each_key(ChangeSink sink);
 
-    env::ExternalSorter rows;  ///< Each value is the `turn` when the row came, and the row.
-    DeletedSpans spans;
-    uint64_t turn = 0;  ///< Counts the spans.
+   private:
+    Status add_span(const backup::KeySpan& span);
+    Status add_row(std::string_view key, std::string_view value);
+    bool has_room(uint64_t bytes) const;
+    void begin_rows();
+    Status move_rows_to_overflow();
+
+    const SegmentWriter& owner_;
+    /// Each value is the `turn_` when the row came, and the row.
+    std::optional<env::ExternalSorter> rows_;
+    std::optional<env::ExternalSorter> overflow_;  ///< The rows before those of `rows_`.
+    uint64_t row_bytes_ = 0;
+    uint64_t row_bytes_checked_ = 0;  ///< There is room for so many.
+    DeletedSpans spans_;
+    uint64_t span_bytes_ = 0;
+    uint64_t span_bytes_checked_;
+    uint64_t turn_ = 0;  ///< Counts the spans.
   };
 
   env::Environment& env_;
   storage::Storage& storage_;
   const std::string temporary_directory_;
+  const RetryRequest retry_;
   Point last_;
   std::string position_;
   std::unique_ptr<Changes> changes_;

@@ -16,10 +16,61 @@ constexpr size_t kFilesVerifiedAtOnce = 8;
 /// Each catalog reads the marked files.
 constexpr size_t kMarksPerDirectoryMax = 64;
 
-struct Finding {
-  Status problem;
-  std::string path;  ///< Empty if no single file is at fault.
-};
+RunId id_of_directory(const std::string& directory) {
+  return *RunId::parse(directory.substr(directory.find('/') + 1));
+}
+
+/// Says nothing about the file that was being read.
+bool is_interruption(const Status& status) {
+  return status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kCancelled;
+}
+
+Result<std::optional<Finding>> as_finding(const Status& error, const std::string& directory,
+                                          std::string path) {
+  if (is_interruption(error) || error.code() == StatusCode::kUnsupported) return error;
+  return std::optional(Finding{error, directory, std::move(path)});
+}
+
+/// Damage cannot keep the ranges from covering the keyspace without also changing a checksum, so
+/// this needs to know nothing about the skipped files.
+Result<std::optional<Finding>> verify_archive(storage::Storage& storage, const SavedArchive& saved,
+                                              const std::string& directory, uint64_t skipped,
+                                              absl::FunctionRef<Status(uint64_t)> on_intact) {
+  const auto inner = storage::subdirectory(storage, directory);
+  const auto source = backup::open_archive(*inner);
+  if (!source) {
+    return as_finding(source.status(), directory, directory + "/" + std::string(backup::kListName));
+  }
+  const std::vector<backup::ArchiveFile>& files = (*source)->archive().files;
+  for (uint64_t i = skipped; i < files.size(); ++i) {
+    const backup::ArchiveFile& file = files[i];
+    const bool is_lost = file.name == backup::kRegistryFile
+                             ? saved.lacks_registry
+                             : file.name.starts_with("group-") && !saved.losses.empty() &&
+                                   std::ranges::count(saved.groups, file) == 0;
+    const Status read = is_lost ? Status::ok() : (*source)->read(file, nullptr).status();
+    if (!read) return as_finding(read, directory, directory + "/" + file.name);
+    MR_RETURN_IF_ERROR(on_intact(i + 1));
+  }
+  return std::optional<Finding>();
+}
+
+Result<std::optional<Finding>> verify_segment(storage::Storage& storage, const Segment& segment,
+                                              const std::string& directory, uint64_t skipped,
+                                              absl::FunctionRef<Status(uint64_t)> on_intact) {
+  if (skipped >= segment.unbroken) return std::optional<Finding>();
+  uint64_t position = position_checksum(segment.start->position);
+  // The last of the skipped files tells where the next one must begin.
+  for (uint64_t i = std::max<uint64_t>(skipped, 1) - 1; i < segment.unbroken; ++i) {
+    const Result<ChangeFileHeader> header = check_change_file(storage, segment.changes[i]);
+    Status read = header.status();
+    if (read && i >= skipped) read = check_link(storage, *header, position);
+    if (!read) return as_finding(read, directory, segment.changes[i].path());
+    position = position_checksum(header->position);
+    MR_RETURN_IF_ERROR(on_intact(i + 1));
+  }
+  return std::optional<Finding>();
+}
 
 class Verifier {
  public:
@@ -85,8 +136,8 @@ class Verifier {
 
  private:
   Status note(const Status& status, std::string path = "") {
-    if (status.code() == StatusCode::kUnavailable) return status;
-    if (!status) findings_.push_back({status, std::move(path)});
+    if (is_interruption(status)) return status;
+    if (!status) findings_.push_back({status, "", std::move(path)});
     return Status::ok();
   }
 
@@ -101,10 +152,12 @@ class Verifier {
 Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& storage,
                                    const Catalog& catalog, const backup::Progress& progress) {
   Verifier verifier(env, storage, progress);
-  std::vector<std::pair<std::string, std::vector<Finding>>> found;
-  const auto collect = [&](std::string directory) {
-    std::vector<Finding> own = verifier.take_findings();
-    if (!own.empty()) found.emplace_back(std::move(directory), std::move(own));
+  std::vector<Finding> found;
+  const auto collect = [&](const std::string& directory) {
+    for (Finding& finding : verifier.take_findings()) {
+      finding.directory = directory;
+      found.push_back(std::move(finding));
+    }
   };
   for (const auto& [id, base] : catalog.bases()) {
     if (base.state) MR_RETURN_IF_ERROR(verifier.check_archive(base_directory(id), true));
@@ -118,13 +171,47 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
     if (segment.foundation) MR_RETURN_IF_ERROR(verifier.check_segment(segment));
     collect(segment_directory(id));
   }
+  if (found.empty() && catalog.problems().empty()) {
+    const auto identity = read_identity(storage);
+    if (identity && *identity) return std::vector<Status>();
+  }
+  return settle_findings(env, storage, found);
+}
+
+std::map<RunId, std::string> directories_to_verify(const Catalog& catalog) {
+  std::map<RunId, std::string> directories;
+  for (const auto& [id, base] : catalog.bases()) {
+    if (base.state) directories[id] = base_directory(id);
+  }
+  for (const auto& [id, groups] : catalog.group_sets()) {
+    if (groups.state) directories[id] = groups_directory(id);
+  }
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (segment.foundation) directories[id] = segment_directory(id);
+  }
+  return directories;
+}
+
+Result<std::optional<Finding>> verify_directory(storage::Storage& storage, const Catalog& catalog,
+                                                const std::string& directory, uint64_t skipped,
+                                                absl::FunctionRef<Status(uint64_t)> on_intact) {
+  const RunId id = id_of_directory(directory);
+  if (directory == segment_directory(id)) {
+    return verify_segment(storage, catalog.segments().at(id), directory, skipped, on_intact);
+  }
+  const auto& archives = directory == base_directory(id) ? catalog.bases() : catalog.group_sets();
+  return verify_archive(storage, archives.at(id), directory, skipped, on_intact);
+}
+
+Result<std::vector<Status>> settle_findings(env::Environment& env, storage::Storage& storage,
+                                            const std::vector<Finding>& findings) {
   const auto identity = read_identity(storage);
   if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
   const bool has_identity = identity && *identity;
-  if (found.empty() && catalog.problems().empty() && has_identity) return std::vector<Status>();
-
-  // The follower's retention may have removed a directory since the catalog was loaded.
-  const Result<Catalog> now = Catalog::load(storage);
+  // The follower's retention may have removed a directory since the files were read, or may be
+  // removing one while they are listed.
+  Result<Catalog> now = Catalog::load(storage, {}, &env);
+  if (now && !now->problems().empty()) now = Catalog::load(storage, {}, &env);
   if (!now) return now.status();
   std::vector<Status> problems = now->problems();
   if (!has_identity) {
@@ -135,23 +222,21 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
             "restore does not need that file, and a backup agent writes it again");
   }
   const auto is_still_used = [&](const std::string& directory) {
-    const RunId id = *RunId::parse(directory.substr(directory.find('/') + 1));
+    const RunId id = id_of_directory(directory);
     if (directory == segment_directory(id)) {
       return now->segments().contains(id) && now->segments().at(id).foundation.is_ok();
     }
     const auto& archives = directory == base_directory(id) ? now->bases() : now->group_sets();
     return archives.contains(id) && archives.at(id).has_manifest;
   };
-  for (const auto& [directory, own] : found) {
-    if (!is_still_used(directory)) continue;
-    size_t marks = 0;
-    for (const Finding& finding : own) {
-      const std::string& message = finding.problem.message();
-      if (std::ranges::find(problems, message, &Status::message) != problems.end()) continue;
-      problems.push_back(finding.problem);
-      if (finding.path.empty() || finding.problem.code() == StatusCode::kUnsupported) continue;
-      if (marks++ < kMarksPerDirectoryMax) mark_suspect(storage, finding.path);
-    }
+  std::map<std::string, size_t> marks;
+  for (const Finding& finding : findings) {
+    if (!is_still_used(finding.directory)) continue;
+    const std::string& message = finding.problem.message();
+    if (std::ranges::find(problems, message, &Status::message) != problems.end()) continue;
+    problems.push_back(finding.problem);
+    if (finding.path.empty() || finding.problem.code() == StatusCode::kUnsupported) continue;
+    if (marks[finding.directory]++ < kMarksPerDirectoryMax) mark_suspect(storage, finding.path);
   }
   return problems;
 }

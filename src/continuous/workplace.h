@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -12,6 +13,7 @@
 #include "base/mutex.h"
 #include "continuous/base_pacing.h"
 #include "continuous/follow_options.h"
+#include "continuous/history_guard.h"
 #include "continuous/layout.h"
 #include "continuous/reporter.h"
 #include "storage/storage.h"
@@ -21,9 +23,10 @@ namespace multiraft::continuous {
 /// One for each turn, which ends when its clients are stopped. Any thread may use it.
 class Workplace {
  public:
-  /// The references outlive it.
+  /// The references outlive it. `lineage` is absent below cluster version 7.
   Workplace(backup::Clients& own_clients, storage::Storage& location, Reporter& own_reporter,
-            const FollowOptions& own_options, Identity own_identity, BasePacing& own_pacing);
+            const FollowOptions& own_options, Identity own_identity, BasePacing& own_pacing,
+            std::optional<Lineage> lineage);
 
   /// True while the cluster can be downgraded to 0.4.0, whose tools must then be able to continue
   /// and restore the location. Directories have no sequence numbers, times never fall, and each set
@@ -32,8 +35,12 @@ class Workplace {
   /// Ends the turn if the location still has the first format, so that the next one converts it.
   void note_final_upgrade();
 
-  /// Ends the turn if the location has lost its identity, as when its volume was unmounted.
+  /// Ends the turn if the location has lost its identity, as when its volume was unmounted, or if
+  /// it has stayed with another cluster.
   Status check_identity();
+  /// Tells the cluster that the file of this point is about to be written, and waits until it
+  /// knows. Returns the lineage for a START file. Fails if the file must not be written.
+  Result<std::optional<Lineage>> announce(const Point& point);
   /// For a new directory. It is after all others, also those of another follower.
   Result<RunId> next_id(uint64_t time_ms);
   /// Repeats `step` through any failure of the storage, and reports it. Fails when the turn ends,
@@ -57,12 +64,18 @@ class Workplace {
   Reporter& reporter;
   const FollowOptions& options;
   const Identity identity;
+  const std::string epoch;               ///< For backup::Archive::epoch.
   BasePacing& pacing;                    ///< Only for the thread that saves bases.
   std::atomic<uint64_t> keep_ms{0};      ///< The retention in force.
   std::atomic<uint64_t> latest_ms{0};    ///< The time of the stream's last point.
   std::atomic<uint64_t> clock_falls{0};  ///< How often the stream has seen the clock go back.
 
  private:
+  Status check_history();
+
+  const uint32_t nonce_;
+  std::optional<HistoryGuard> guard_;
+
   mutable Mutex mutex_;
   uint64_t sequence_ MR_GUARDED_BY(mutex_) = 0;
   std::set<std::string> saving_ MR_GUARDED_BY(mutex_);

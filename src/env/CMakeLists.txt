@@ -1,12 +1,14 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
          memory/memory_environment.h peer.h whole_file.h yield_cpu.h external_sorter.h unnamed_file.h
-         check_close.h inherit_owner.h
+         check_close.h file_identity.h inherit_owner.h
   SOURCES address.cc blocking_pool.cc event_history.cc executor.cc external_sorter.cc file_system.cc
-          memory/memory_environment.cc memory/memory_file_system.cc
-          posix/check_close.cc posix/inherit_owner.cc  # They do nothing for a simulated file.
+          unnamed_file.cc memory/memory_environment.cc memory/memory_file_system.cc
+          # These three do nothing for a simulated file.
+          posix/check_close.cc posix/file_identity.cc posix/inherit_owner.cc
           posix/yield_cpu.cc  # It has no observable effect, so simulations use it too.
-  DEPS mr_base)
+  DEPS mr_base
+  PRIVATE_DEPS OpenSSL::Crypto)
 
 # The Linux implementation. Only reactor.cc knows epoll.
 set(sources
@@ -41,5 +43,5 @@ mr_test(env_test
   SOURCES address_test.cc blocking_pool_test.cc memory/memory_environment_test.cc posix/line_writer_test.cc
           posix/posix_executor_test.cc posix/posix_file_system_test.cc posix/posix_network_test.cc
           posix/executor_core_test.cc posix/resolver_test.cc posix/uring_writer_test.cc
-          posix/run_command_test.cc
+          posix/run_command_test.cc unnamed_file_test.cc
   DEPS mr_env_posix mr_env_sim)

@@ -89,6 +89,14 @@ class RunCursor {
 
 }  // namespace
 
+ExternalSorter::ExternalSorter(Environment& env, std::string directory, size_t buffer_bytes,
+                               Duplicates duplicates)
+    : create_file_([&env, directory] { return create_unnamed_file(env, directory); }),
+      merged_runs_max_(std::max(buffer_bytes / kRunBufferBytes, kMergedRunsMin)),
+      directory_(std::move(directory)),
+      buffer_bytes_(buffer_bytes),
+      duplicates_(duplicates) {}
+
 Status ExternalSorter::add(std::string_view key, std::string_view value) {
   MR_ASSERT(key.size() <= kKeyBytesMax);
   MR_ASSERT(value.size() <= kValueBytesMax);
@@ -104,16 +112,21 @@ Status ExternalSorter::add(std::string_view key, std::string_view value) {
   return Status::ok();
 }
 
+Status ExternalSorter::add_run(ExternalSorter& other) {
+  MR_ASSERT(other.duplicates_ == duplicates_);
+  MR_RETURN_IF_ERROR(spill());
+  return append_run(runs_, [&](Visit visit) { return other.for_each(visit); });
+}
+
 Status ExternalSorter::finish() {
   if (!runs_.file) return Status::ok();
   MR_RETURN_IF_ERROR(spill());
   buffer_.shrink_to_fit();
   offsets_.shrink_to_fit();
-  const size_t runs_max = std::max(buffer_bytes_ / kRunBufferBytes, kMergedRunsMin);
-  while (runs_.count() > runs_max) {
+  while (runs_.count() > merged_runs_max_) {
     Runs merged;
-    for (size_t first = 0; first < runs_.count(); first += runs_max) {
-      const size_t end = std::min(first + runs_max, runs_.count());
+    for (size_t first = 0; first < runs_.count(); first += merged_runs_max_) {
+      const size_t end = std::min(first + merged_runs_max_, runs_.count());
       MR_RETURN_IF_ERROR(append_run(merged, [&](Visit visit) { return merge(first, end, visit); }));
     }
     runs_ = std::move(merged);
@@ -148,7 +161,7 @@ Status ExternalSorter::visit_buffer(Visit visit) {
 
 Status ExternalSorter::append_run(Runs& runs, absl::FunctionRef<Status(Visit)> produce) {
   if (!runs.file) {
-    auto opened = create_unnamed_file(env_, directory_);
+    auto opened = create_file_();
     if (!opened) return explain(opened.status());
     runs.file = std::move(*opened);
   }
@@ -215,8 +228,8 @@ Status ExternalSorter::merge(size_t first_run, size_t end_run, Visit visit) {
 }
 
 Status ExternalSorter::explain(const Status& error) const {
-  if (error.is_ok()) return error;
-  return {StatusCode::kIoError, "cannot sort the keys in " + directory_ + ": " + error.message() +
+  if (error.is_ok() || !directory_) return error;
+  return {StatusCode::kIoError, "cannot sort the keys in " + *directory_ + ": " + error.message() +
                                     "; set TMPDIR to a directory with enough free space"};
 }
 

@@ -5,7 +5,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,15 +33,19 @@ class ExternalSorter {
   /// What a record takes besides its key and value, in the buffer and at most in the file.
   static constexpr size_t kOverheadBytes = 10;
 
+  using CreateFile = std::function<Result<std::unique_ptr<File>>()>;
+
   /// `env` must outlive the sorter.
   ExternalSorter(Environment& env, std::string directory, size_t buffer_bytes,
-                 Duplicates duplicates = Duplicates::kKeepLast)
-      : env_(env),
-        directory_(std::move(directory)),
-        buffer_bytes_(buffer_bytes),
-        duplicates_(duplicates) {}
+                 Duplicates duplicates = Duplicates::kKeepLast);
+  /// For add_run() to other files than those of a local directory. It only appends to them, reads
+  /// at most `merged_runs_max` runs at once, and returns their errors as they are.
+  ExternalSorter(CreateFile create_file, size_t merged_runs_max)
+      : create_file_(std::move(create_file)), merged_runs_max_(merged_runs_max) {}
 
   Status add(std::string_view key, std::string_view value);
+  /// Adds all records of `other`, which is then finished.
+  Status add_run(ExternalSorter& other);
   /// Does all remaining writes. If there are too many runs to read at once, it merges them into
   /// fewer, and needs twice the disk space meanwhile. No record may be added afterwards.
   Status finish();
@@ -62,10 +68,11 @@ class ExternalSorter {
   Status merge(size_t first_run, size_t end_run, Visit visit);
   Status explain(const Status& error) const;
 
-  Environment& env_;
-  const std::string directory_;
-  const size_t buffer_bytes_;
-  const Duplicates duplicates_;
+  const CreateFile create_file_;
+  const size_t merged_runs_max_;
+  const std::optional<std::string> directory_;
+  const size_t buffer_bytes_ = 0;
+  const Duplicates duplicates_ = Duplicates::kKeepLast;
   std::string buffer_;
   std::vector<uint32_t> offsets_;  ///< Of the records in the buffer.
   Runs runs_;

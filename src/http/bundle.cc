@@ -85,7 +85,7 @@ bool Bundle::start(Exchange& outer, std::span<const BundledRequest> requests) {
   Bundle& bundle = *owned;
   outer.response.stream = std::move(owned);
   outer.response.content_type = kBundleType;
-  outer.response.headers.append("X-Accel-Buffering: no\r\n");
+  outer.response.headers.append("Cache-Control: no-transform\r\nX-Accel-Buffering: no\r\n");
   outer.is_bundle_ = true;
   outer.due_ = kNeverDue;  // Each request has inherited that limit, and reports its own outcome.
   outer.abandon_when_client_closes();

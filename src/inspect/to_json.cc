@@ -7,6 +7,7 @@
 
 #include "api/group_id.h"
 #include "kv/command.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 #include "raft/conf_change.h"
@@ -137,7 +138,7 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",     "CheckedCommand",
         "PutFeed",          "DeleteFeed",        "FeedPinned",        "ReportBackup",
         "DeleteBackup",     "VoteMoved",         "AbandonSuccessors", "SetFeedConsumer",
-        "NoteBackupEvent"};
+        "NoteBackupEvent",  "BeginEpoch",        "UpdateFence",       "NoteFirstWrite"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 
@@ -219,6 +220,14 @@ object key_value_command(std::string_view data) {
       } else {
         out[pin.pin.is_feed() ? "feed" : "snapshot"] = std::to_string(pin.pin.id);
       }
+      break;
+    }
+    case kv::CommandKind::kFence: {
+      constexpr const char* kActions[] = {"place", "advance", "lift", "write"};
+      const kv::FenceCommand fence = *kv::decode_fence_command(command.value);
+      out["fence"] = std::to_string(fence.mark.id);
+      out["action"] = kActions[static_cast<size_t>(fence.action)];
+      if (!fence.writes.empty()) out["rows"] = fence.writes.size();
       break;
     }
     case kv::CommandKind::kStore:

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 
 namespace multiraft::keyspace {
@@ -78,7 +79,7 @@ class IdempotencyLookup : public std::enable_shared_from_this<IdempotencyLookup>
 
 bool is_for_span(const RangeRequest& request) {
   return request.kind == RangeRequest::Kind::kScan || request.kind == RangeRequest::Kind::kErase ||
-         request.kind == RangeRequest::Kind::kPin || request.kind == RangeRequest::Kind::kChanges;
+         request.is_span_command() || request.kind == RangeRequest::Kind::kChanges;
 }
 
 }  // namespace
@@ -139,6 +140,14 @@ SharedBytes pin_command_within(const service::KeyRange& range, const RangeReques
   command->pin.start = std::move(part.start);
   command->pin.end = std::move(part.end);
   return kv::encode_pin_command(*command);
+}
+
+SharedBytes fence_command_within(const service::KeyRange& range, const RangeRequest& request) {
+  std::optional<kv::FenceCommand> command = kv::decode_fence_command(request.command);
+  MR_ASSERT(command.has_value());
+  const service::ScanQuery part = span_up_to(border_within(range, request), request.span);
+  return kv::encode_fence_command(
+      kv::fence_command_within(std::move(*command), part.start, part.end));
 }
 
 void read_changes_within(service::Service& service, const Caller& caller,

@@ -35,6 +35,7 @@ void look_up_idempotency_key(service::Service& service, const Caller& caller,
 
 // -- For the part of the request's span that lies in the range.
 SharedBytes pin_command_within(const service::KeyRange& range, const RangeRequest& request);
+SharedBytes fence_command_within(const service::KeyRange& range, const RangeRequest& request);
 void read_changes_within(service::Service& service, const Caller& caller,
                          const service::KeyRange& range, const RangeRequest& request,
                          Callback<void(service::Reply<service::ChangesAnswer>)> done);
@@ -69,6 +70,8 @@ void execute_here(service::Service& service, const Caller& caller, const service
     }
     case RangeRequest::Kind::kPin:
       return service.write(caller, range.id, pin_command_within(range, request), std::move(done));
+    case RangeRequest::Kind::kFence:
+      return service.write(caller, range.id, fence_command_within(range, request), std::move(done));
     case RangeRequest::Kind::kChanges:
       return read_changes_within(service, caller, range, request, std::move(done));
     case RangeRequest::Kind::kPart:

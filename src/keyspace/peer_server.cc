@@ -55,11 +55,11 @@ Status PeerServer::admit(const RangeRequest& request, const admission::Account& 
   const bool is_small_write = (request.kind == RangeRequest::Kind::kWrite ||
                                request.kind == RangeRequest::Kind::kTransaction) &&
                               admission::ParentBudget::is_small_write(request.command.size());
-  const bool is_exempt = is_small_write || request.kind == RangeRequest::Kind::kStep ||
-                         request.kind == RangeRequest::Kind::kErase ||
-                         request.kind == RangeRequest::Kind::kSplit ||
-                         request.kind == RangeRequest::Kind::kPin ||
-                         &account.tenant() == &ranges_.accounts->background().tenant();
+  const bool is_exempt =
+      is_small_write || request.kind == RangeRequest::Kind::kStep ||
+      request.kind == RangeRequest::Kind::kErase || request.kind == RangeRequest::Kind::kSplit ||
+      request.kind == RangeRequest::Kind::kPin || request.kind == RangeRequest::Kind::kFence ||
+      &account.tenant() == &ranges_.accounts->background().tenant();
   return parent == nullptr || is_exempt ? Status::ok() : parent->admit(account.tenant());
 }
 

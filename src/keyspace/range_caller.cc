@@ -31,7 +31,7 @@ bool changes_something(const RangeRequest& request) {
 /// because the group may have forgotten it by the time that the request is resent.
 bool is_idempotent(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction && !request.writes) return true;
-  return request.kind == Kind::kSplit || request.kind == Kind::kPin || request.is_stamped() ||
+  return request.kind == Kind::kSplit || request.is_span_command() || request.is_stamped() ||
          !changes_something(request);
 }
 
@@ -299,9 +299,9 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
   }
   const service::Error& error = reply.error();
   if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
-  // A restore closes its keys on all members, so asking another one would not help.
+  // A restore or a fence closes its keys on all members, so asking another one would not help.
   if ((error.code != StatusCode::kWrongNode && !is_refusal(error.code)) ||
-      error.reason == service::kRestoring) {
+      error.reason == service::kRestoring || error.reason == service::kFenced) {
     return finish(std::move(call), std::move(reply));
   }
   call->was_refused = true;
@@ -375,7 +375,7 @@ void RangeCaller::leave_silent_nodes() {
 
 bool RangeCaller::may_resend(const Call& call, const service::Error& error) {
   return error.code == StatusCode::kUnknownOutcome && error.reason.empty() &&
-         (call.request.is_stamped() || call.request.kind == Kind::kPin);
+         (call.request.is_stamped() || call.request.is_span_command());
 }
 
 /// The group has lost its leader while it had the request.

@@ -8,6 +8,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 
@@ -33,6 +34,8 @@ constexpr uint8_t kSnapshotOperation = 28;
 constexpr uint8_t kReservationOperation = 37;
 /// Precedes the envelope of a request for changes, and is followed by its mode and its feeds.
 constexpr uint8_t kFeedsOperation = 40;
+/// Precedes the envelope of a scan, and is followed by the token of a write fence.
+constexpr uint8_t kFenceTokenOperation = 49;
 constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
@@ -116,7 +119,7 @@ void request_fields(Io& io, T& request) {
     io.require(request.token.size() <= limits::kIdempotencyKeyBytesMax);
     io.require(std::max(span.start.size(), span.end.size()) <= limits::kKeyBytesMax);
     io.require(span.end.empty() || span.start < span.end);
-  } else if (request.kind == Kind::kPin || request.kind == Kind::kChanges) {
+  } else if (request.is_span_command() || request.kind == Kind::kChanges) {
     io(span.start, span.end);
     io.require(std::max(span.start.size(), span.end.size()) <= kCursorBytesMax);
     io.require(span.end.empty() || span.start < span.end);
@@ -130,7 +133,7 @@ void request_fields(Io& io, T& request) {
 
 bool ends_with_command(Kind kind) {
   return kind == Kind::kWrite || kind == Kind::kTransaction || kind == Kind::kStep ||
-         kind == Kind::kPin;
+         kind == Kind::kPin || kind == Kind::kFence;
 }
 
 bool ends_with_key(Kind kind) {
@@ -152,6 +155,10 @@ void read_command(ByteReader& in, const SharedBytes& bytes, RangeRequest& reques
   if (request.kind == Kind::kPin) {
     const std::optional<kv::PinCommand> pin = kv::decode_pin_command(request.command);
     if (!pin || pin->action == kv::PinCommand::Action::kTrim) in.fail();
+    return;
+  }
+  if (request.kind == Kind::kFence) {
+    if (!kv::decode_fence_command(request.command)) in.fail();
     return;
   }
   const ClientCommand command(request.command);
@@ -332,6 +339,7 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
   if (request.options.snapshot != 0) io(kSnapshotOperation, request.options.snapshot);
   if (request.changes.names_feeds())
     io(kFeedsOperation, request.changes.mode, request.changes.feeds);
+  if (request.span.fence_token != 0) io(kFenceTokenOperation, request.span.fence_token);
   if (!envelope.is_empty()) {
     io(kEnvelopeOperation);
     envelope_fields(io, envelope);
@@ -362,6 +370,10 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
     io(request.changes.mode, request.changes.feeds, operation);
     io.require(request.changes.names_feeds());
   }
+  if (operation == kFenceTokenOperation) {
+    io(request.span.fence_token, operation);
+    io.require(request.span.fence_token != 0);
+  }
   if (operation == kEnvelopeOperation) {
     envelope_fields(io, envelope);
     operation = in.u8();
@@ -370,6 +382,7 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
              request.kind == Kind::kScan);
   io.require(!request.changes.names_feeds() || request.kind == Kind::kChanges);
+  io.require(request.span.fence_token == 0 || request.kind == Kind::kScan);
   request_fields(io, request);
   if (request.kind == Kind::kPart) {
     service::PartRequest part;

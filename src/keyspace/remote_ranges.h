@@ -59,6 +59,9 @@ struct RangeRequest {
     kPin = 26,      ///< `command`, a kv::PinCommand, for the keys of `span`.
     kChanges = 27,  ///< `span`, with `changes` and `options`: one page from the saved rows.
     kPart = 36,     ///< `part`, for the range of `key`. It needs Feature::kLockFreeReads.
+    /// `command`, a kv::FenceCommand, for the keys of `span`. It needs Feature::kWriteFences, and
+    /// so does ScanQuery::fence_token.
+    kFence = 48,
   };
   Kind kind = Kind::kRead;
   std::string key{};
@@ -90,6 +93,8 @@ struct RangeRequest {
   std::shared_ptr<const service::PartRequest> part{};
   uint64_t reservation = 0;  ///< In a request from another node: its Caller::reservation.
 
+  /// True if `command` is for all ranges of `span`. Any such command may be repeated.
+  bool is_span_command() const { return kind == Kind::kPin || kind == Kind::kFence; }
   /// True if the group would refuse this request rather than apply it twice.
   bool is_stamped() const { return stamp || (kind != Kind::kStep && kv::is_stamped(command)); }
 };
@@ -110,7 +115,7 @@ class ClientCommand {
   bool is_valid_ = false;
 };
 
-/// WriteAnswer for kWrite, kTransaction, kErase, kStep and kPin; Done for kSplit.
+/// WriteAnswer for kWrite, kTransaction, kErase, kStep, kPin and kFence; Done for kSplit.
 using RangeAnswer = std::variant<service::Done, service::WriteAnswer, service::ReadAnswer,
                                  service::ScanAnswer, service::ChangesAnswer, service::PartAnswer>;
 struct RangeReply : Routed<RangeAnswer> {

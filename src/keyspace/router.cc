@@ -7,6 +7,7 @@
 #include "admission/scheduler.h"
 #include "admission/write_windows.h"
 #include "keyspace/exactly_once.h"
+#include "keyspace/fences.h"
 #include "keyspace/history/cut_messages.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/cuts.h"
@@ -58,6 +59,8 @@ void Router::read(const Caller& caller, std::string key, const service::ReadOpti
       {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
       std::move(done));
 }
+
+Fences Router::fences() const { return Fences(*ranges_); }
 
 Status Router::check_backlog(const admission::Account& account,
                              std::optional<GroupId> group) const {

@@ -58,6 +58,7 @@ namespace multiraft::keyspace {
 
 class Cuts;
 class Feeds;
+class Fences;
 class PeerServer;
 class RangeCaller;
 class Snapshots;
@@ -206,6 +207,8 @@ class Router {
   Snapshots& snapshots() const { return *snapshots_; }
   /// Spans whose changes are kept (history/feeds.h).
   Feeds& feeds() const { return *feeds_; }
+  /// Spans that only one client may change (fences.h).
+  Fences fences() const;
 
   // -- For the node.
 

@@ -8,7 +8,7 @@ mr_module(kv
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
          pins/change_marks.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
-         txn/claim.h txn/part_read.h txn/span_cover.h
+         txn/claim.h txn/part_read.h txn/span_cover.h fence_command.h write_fences.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -33,6 +33,7 @@ mr_module(kv
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
           rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
           rocks/deferred_copies.cc rocks/rocks_commit.cc
+          fence_command.cc fence_runner.cc write_fences.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
@@ -72,6 +73,8 @@ mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
   counter_test.cc txn/scan_backup_test.cc txn/shared_locks_test.cc DEPS mr_kv_testing)
+
+mr_test(kv_fences_test SOURCES write_fences_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_pins_test
   SOURCES pins/compact_feeds_test.cc pins/pins_test.cc pins/saving_limit_test.cc

@@ -44,7 +44,9 @@ class AnswerBudget {
     if (is_step && remembering_key(command.transaction).empty()) {
       put_bytes_max_ = limits::kValueBytesMax;
     }
-    if (command.kind != CommandKind::kTransaction && !is_step) return;
+    if (command.kind != CommandKind::kTransaction && command.kind != CommandKind::kFence &&
+        !is_step)
+      return;
     rows_ += command.transaction.counted_keys();
     for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
       for (const Operation& operation : *branch) {

@@ -14,6 +14,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "kv/counter.h"
+#include "kv/fence_runner.h"
 #include "kv/pins/pin_runner.h"
 #include "kv/pins/pin_sink.h"
 #include "kv/pins/saving_rows.h"
@@ -92,6 +93,7 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
     case CommandKind::kThaw:
     case CommandKind::kStore:
     case CommandKind::kPin:
+    case CommandKind::kFence:
     case CommandKind::kStep:  // See owns_step().
       return true;
   }
@@ -105,6 +107,10 @@ Result<ResultCode> obstacle_to(CommandView& command, const RangeDescriptor& desc
     return ResultCode::kNotInRange;
   }
   if (descriptor.restore.run && descriptor.restore.closes(command)) return ResultCode::kRestoring;
+  if (!descriptor.fences.marks().empty()) {
+    spare_fenced_keys(command, descriptor.fences);
+    if (fence_against(command, descriptor.fences) != 0) return ResultCode::kWriteFenced;
+  }
   const Result<bool> is_locked = meets_lock(rows, command);
   if (!is_locked) return is_locked.status();
   return *is_locked ? ResultCode::kLocked : ResultCode::kApplied;
@@ -213,6 +219,7 @@ Status Runner::run(Outcome& outcome) {
     case CommandKind::kStep:
     case CommandKind::kStore:
     case CommandKind::kPin:
+    case CommandKind::kFence:
       return Status::ok();
   }
   MR_UNREACHABLE("command kind");
@@ -396,6 +403,8 @@ Status Runner::run_expire() {
 }
 
 Status Runner::run_load() {
+  // The rows of a store have no ETags, and must stay as its file has them.
+  const bool is_rising = is_rising_load(command_.stamp) && command_.load.file == 0;
   for (const LoadedRow& row : command_.load.rows) {
     const Result<Present> present = find(row.key);
     if (!present) return present.status();
@@ -405,21 +414,23 @@ Status Runner::run_load() {
     // without a stamp, because replicas of 0.2.0 apply such an entry in this way.
     if (*present && (command_.stamp || (*present)->revision >= loaded.revision)) continue;
     if (*present) drop_expiry(row.key, **present);
-    rows_.put(Space::kData, row.key, ValueHead(loaded.revision, loaded.expires_at), loaded.value);
+    const Revision etag = is_rising ? revision_ : loaded.revision;
+    rows_.put(Space::kData, row.key, ValueHead(etag, loaded.expires_at), loaded.value);
     if (!loaded.expires_at) continue;
-    rows_.put(Space::kExpiry, expiry_row(loaded.expires_at, row.key), ValueHead(loaded.revision),
-              {});
+    rows_.put(Space::kExpiry, expiry_row(loaded.expires_at, row.key), ValueHead(etag), {});
   }
-  // What was loaded has revisions from before those that watchers have heard of.
+  // The revisions have jumped, and the keys may be older than those that watchers have heard of.
   rows_.forget_changes(revision_);
   return Status::ok();
 }
 
 }  // namespace
 
-void drop_pins_if_recovered(LogIndex from, LogIndex to, RangeDescriptor& descriptor) {
+void note_recovery(LogIndex from, LogIndex to, RangeDescriptor& descriptor) {
   constexpr uint64_t kSkippedEntriesMin = uint64_t{1} << 31;
-  if (to.value - from.value < kSkippedEntriesMin || descriptor.pins.empty()) return;
+  if (to.value - from.value < kSkippedEntriesMin) return;
+  descriptor.fences = descriptor.fences.broken();
+  if (descriptor.pins.empty()) return;
   MR_COVERAGE("kv: a recovery drops pins");
   descriptor.pins = {};
   descriptor.marks = {};
@@ -469,11 +480,14 @@ Result<ApplyResult> Applier::apply_once(const KeyedRequest& request, RowStore& r
 }
 
 /// The command may be a retry of one that was executed before the range was split, or before its
-/// keys were locked. It then gets its first response instead of a refusal.
+/// keys were locked or fenced. It then gets its first response instead of a refusal.
 Result<ApplyResult> Applier::refuse(ResultCode why, const Command& entry,
                                     const CommandView& command, const RangeDescriptor& descriptor,
                                     RowStore& rows) {
-  const ApplyResult refusal{static_cast<uint64_t>(why), {}};
+  const ApplyResult refusal =
+      why == ResultCode::kWriteFenced
+          ? encode_outcome(refusal_by_fence(fence_against(command, descriptor.fences)), entry.index)
+          : ApplyResult{static_cast<uint64_t>(why), {}};
   if (command.options.token.empty() || !descriptor.owns(key_of(command))) return refusal;
   // Replicas of 0.2.0 may apply the same entry, and they refuse it.
   if (why == ResultCode::kLocked && !command.stamp) return refusal;
@@ -596,6 +610,12 @@ Result<ApplyResult> Applier::apply_one(const Command& command, CommandView& view
     const ResultCode code =
         run_pin_command(*decode_pin_command(command.data), revision, descriptor, rows);
     return encode_outcome({.code = code, .revision = revision}, command.index);
+  }
+  if (view.kind == CommandKind::kFence) {
+    const Result<Outcome> outcome =
+        run_fence_command(*decode_fence_command(command.data), revision, descriptor, rows);
+    if (!outcome) return outcome.status();
+    return encode_outcome(*outcome, command.index);
   }
   const Result<ResultCode> obstacle = obstacle_to(view, descriptor, rows);
   if (!obstacle) return obstacle.status();

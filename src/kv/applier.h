@@ -121,8 +121,8 @@ class Applier {
 
 /// Call this when the state moves from one index to another without commands. Only an unsafe
 /// recovery skips billions of entries. Consumers may have seen the writes that it has lost, so the
-/// range drops its pins.
-void drop_pins_if_recovered(LogIndex from, LogIndex to, RangeDescriptor& descriptor);
+/// range drops its pins. So may the holders of its fences, which therefore break.
+void note_recovery(LogIndex from, LogIndex to, RangeDescriptor& descriptor);
 
 /// The error for a read of keys that belong, at least partly, to another range.
 Status not_owned_status(GroupId group);

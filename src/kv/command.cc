@@ -12,8 +12,10 @@
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "kv/command_format.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/range_descriptor.h"
+#include "kv/refill.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::kv {
@@ -173,7 +175,7 @@ std::string_view result_code_name(uint64_t code) {
   static constexpr auto kNames = std::to_array<std::string_view>(
       {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
        "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
-       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING"});
+       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING", "WRITE_FENCED"});
   static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
   return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }
@@ -395,6 +397,9 @@ SharedBytes with_time(std::string_view command, WallTime time) {
 std::optional<size_t> count_named_keys(std::string_view payload) {
   const CommandKind kind = kind_of(payload);
   if (kind == CommandKind::kDeleteRange) return std::nullopt;
+  if (is_fence_write(payload)) {
+    return decode_fence_command(payload).value_or(FenceCommand()).writes.size();
+  }
   ByteReader in(payload);
   in.u32();  // The version, the kind, the flags and the size of the token.
   if (kind == CommandKind::kTransaction) {
@@ -429,6 +434,8 @@ bool grows(std::string_view payload) {
     }
     case CommandKind::kTransaction:
       return ask_transaction(payload, puts_something);
+    case CommandKind::kFence:
+      return may_grow(decode_fence_command(payload).value_or(FenceCommand()));
     case CommandKind::kDelete:
     case CommandKind::kDeleteRange:
     case CommandKind::kExpire:
@@ -457,8 +464,10 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  if (is_fence_command(payload)) return version_of(Feature::kWriteFences);
   if (is_sharing(payload)) return version_of(Feature::kSharedLocks);
   const Stamp stamp = stamp_of(payload).value_or(Stamp());
+  if (is_load(payload) && is_rising_load(stamp)) return version_of(Feature::kRisingLoads);
   if (stamp.keeps_long || stamp.resumes) return version_of(Feature::kLongRetention);
   if (is_extended(payload)) return version_of(Feature::kCounts);
   if (is_stamped(payload))

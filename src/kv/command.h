@@ -48,6 +48,7 @@ enum class CommandKind : uint8_t {
   kStep = 32,   ///< A step of a transaction across ranges (txn/step.h).
   kStore = 33,  ///< For a StoreMachine (store.h).
   kPin = 38,    ///< Changes the pins of a range, or removes saved rows (pins/pin_command.h).
+  kFence = 48,  ///< Changes a write fence, or writes behind it (fence_command.h).
 };
 
 /// The codes in ApplyResult::code. Nodes exchange them, so the values must never change.
@@ -72,8 +73,10 @@ enum class ResultCode : uint64_t {
   kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
   kAddFailed = 14,        ///< Nothing changed. See add_failure_of() in counter.h.
   kRestoring = 15,        ///< A restore has closed one of the keys: nothing changed.
+  /// A write fence has closed one of the keys: nothing changed. Outcome::revision is its id.
+  kWriteFenced = 16,
 };
-inline constexpr ResultCode kLastResultCode = ResultCode::kRestoring;
+inline constexpr ResultCode kLastResultCode = ResultCode::kWriteFenced;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -232,10 +235,10 @@ struct Stamp {
 struct CommandView {
   CommandKind kind = CommandKind::kPut;
   std::string_view key;                 ///< kPut, kDelete; first key of kDeleteRange, kClaim.
-  std::string_view value;               ///< kPut; all of a kStep or a kPin; the body of a kStore.
+  std::string_view value;               ///< kPut; all of a kStep, kPin or kFence; a kStore's body.
   std::string_view end;                 ///< kDeleteRange, kClaim: the key after the last; or empty.
   WriteOptions options;                 ///< kPut, kDelete. All kinds have `token`.
-  Transaction transaction{};            ///< kTransaction; the part that a kStep locks.
+  Transaction transaction{};            ///< kTransaction; what a kStep locks or a kFence writes.
   std::vector<ExpiringKey> expiring{};  ///< kExpire.
   StateReport report{};                 ///< kReport.
   SplitRange split{};                   ///< kSplit.

@@ -5,6 +5,7 @@
 #include "base/range_groups.h"
 #include "kv/command.h"
 #include "kv/command_format.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/stored_value.h"
 #include "kv/txn/step.h"
@@ -264,6 +265,20 @@ ResultCode view_step(std::string_view payload, CommandView& out) {
   return ResultCode::kApplied;
 }
 
+/// Like view_step().
+ResultCode view_fence(std::string_view payload, CommandView& out) {
+  const std::optional<FenceCommand> command = decode_fence_command(payload);
+  if (!command) return ResultCode::kBadCommand;
+  out.key = {};
+  out.value = payload;
+  out.transaction.clear();
+  for (const FenceWrite& write : command->writes) {
+    const auto kind = write.value ? Operation::Kind::kPut : Operation::Kind::kDelete;
+    out.transaction.then.push_back({kind, write.key, write.value.value_or("")});
+  }
+  return ResultCode::kApplied;
+}
+
 }  // namespace
 
 ResultCode decode_command(std::string_view payload, CommandView& out) {
@@ -299,6 +314,8 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
       return Decoder(payload, out).store();
     case CommandKind::kStep:
       return view_step(payload, out);
+    case CommandKind::kFence:
+      return view_fence(payload, out);
     case CommandKind::kPin:
       out.key = {};
       out.value = payload;

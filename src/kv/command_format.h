@@ -73,7 +73,7 @@ inline bool is_known(std::string_view payload) {
   }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
          (kind <= kLastRangeKind || kind == CommandKind::kStep || kind == CommandKind::kStore ||
-          kind == CommandKind::kPin);
+          kind == CommandKind::kPin || kind == CommandKind::kFence);
 }
 
 /// nullopt if the bytes are not exactly one stamp.

@@ -79,6 +79,13 @@ struct ScanRequest {
   /// If set, the keys are read at the snapshot with this Pin::id, and locks do not matter. The
   /// scan fails with pin_missing() if the range does not have that pin for all of them.
   uint64_t snapshot = 0;
+  /// For a client: the scan fails like get() at a write fence, unless that has `fence_token`.
+  bool heeds_fences = false;
+  uint64_t fence_token = 0;
+
+  Status check_fences(const WriteFences& fences) const {
+    return fenced_status(heeds_fences ? fences.blocking_read(start, end, fence_token) : 0);
+  }
 };
 
 struct ScanPage {
@@ -110,6 +117,8 @@ struct OldestRequest {
 ///
 /// A range only answers for keys that it owns in the state that is read. kConflict: the key, or a
 /// part of the scan, belongs to another range; descriptor() then says what this one owns.
+///
+/// get(), read() and read_part() fail with fenced_status() if a write fence refuses reads of a key.
 class KvReader {
  public:
   virtual ~KvReader() = default;

@@ -162,6 +162,7 @@ class Reference {
       case CommandKind::kStep:
       case CommandKind::kStore:
       case CommandKind::kPin:
+      case CommandKind::kFence:
         return outcome(ResultCode::kApplied);
     }
     return {};

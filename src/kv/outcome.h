@@ -36,6 +36,10 @@ struct Outcome {
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 
+inline Outcome refusal_by_fence(uint64_t id) {
+  return {.code = ResultCode::kWriteFenced, .revision = Revision(id)};
+}
+
 /// Encodes an outcome. There is no data if it consists only of the code and the index of the entry,
 /// as for most writes.
 ApplyResult encode_outcome(const Outcome& outcome, LogIndex index);

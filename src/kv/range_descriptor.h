@@ -13,6 +13,7 @@
 #include "kv/pins/pin.h"
 #include "kv/restore_mark.h"
 #include "kv/types.h"
+#include "kv/write_fences.h"
 #include "multiraft/types.h"
 
 namespace multiraft::kv {
@@ -57,6 +58,7 @@ struct RangeDescriptor {
   uint32_t saving_limit_bytes = 0;
   /// For compact feeds. They change often, so KvReader::descriptor() may have older ones.
   ChangeMarks marks{};
+  WriteFences fences{};
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -96,9 +98,15 @@ inline constexpr uint8_t kPinsTag = 0x82;
 inline constexpr uint8_t kSavingLimitTag = 0x83;
 /// Begins the marks, which precede the saving limit unless they are empty.
 inline constexpr uint8_t kChangeMarksTag = 0x84;
+/// Begins the write fences, which precede the marks unless they are empty.
+inline constexpr uint8_t kWriteFencesTag = 0x85;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (!descriptor.fences.empty()) {
+    out.u8(kWriteFencesTag);
+    descriptor.fences.encode(out);
+  }
   if (!descriptor.marks.empty()) {
     out.u8(kChangeMarksTag);
     descriptor.marks.encode(out);
@@ -142,6 +150,11 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.fences = {};
+  if (tag == kWriteFencesTag) {
+    if (!out.fences.decode(in)) return false;
+    tag = in.u8();
+  }
   out.marks = {};
   if (tag == kChangeMarksTag) {
     if (!out.marks.decode(in)) return false;

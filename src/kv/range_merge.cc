@@ -60,6 +60,7 @@ void absorb(const RangeDescriptor& right, LogIndex index, RangeDescriptor& left)
   left.version = merged_version(left.version, right.version - 1);
   left.end = right.end;
   left.restore.extend(right.restore);
+  left.fences = left.fences.joined_with(right.fences);
   left.ticket_floor = std::max(left.ticket_floor, right.ticket_floor);
   left.pins = left.pins.joined_with(right.pins);
   left.marks.absorb(right.marks);

@@ -22,6 +22,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.start = split.key;
   child.end = parent.end;
   child.restore = parent.restore.within(child.start, child.end);
+  child.fences = parent.fences.within(child.start, child.end);
   child.ticket_floor = parent.ticket_floor;
   child.pins = parent.pins.within(child.start, child.end);
   child.marks = parent.marks.within(child.start, child.end, child.pins);
@@ -35,6 +36,7 @@ inline void divide(const SplitRange& split, RangeDescriptor& parent) {
   ++parent.version;
   parent.end = split.key;
   parent.restore = parent.restore.within(parent.start, parent.end);
+  parent.fences = parent.fences.within(parent.start, parent.end);
   parent.pins = parent.pins.within(parent.start, parent.end);
   parent.marks = parent.marks.within(parent.start, parent.end, parent.pins);
   parent.last_child = split.child.group;

@@ -9,6 +9,7 @@
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/idempotency_horizon.h"
+#include "kv/refill.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 #include "kv/testing/keyspace_ranges.h"
@@ -237,6 +238,23 @@ TEST_P(StampedKeys, Load_KeepsAKeyWithALowerRevision) {
   ASSERT_EQ(run("k", stamped_piece(1'000, "k")).code, ResultCode::kApplied);
   const WriteOptions unchanged{.condition = {Condition::Kind::kRevision, written}};
   EXPECT_EQ(run("k", encode_delete("k", unchanged)).code, ResultCode::kApplied);
+}
+
+TEST_P(StampedKeys, RisingLoad_GivesADeletedKeyAHigherEtag_Once) {
+  run("k", encode_load({Revision(5'000)}));
+  const Revision written = run("k", encode_put("k", "later")).revision;
+  run("k", encode_delete("k"));
+  const SharedBytes piece = with_stamp(stamped_piece(1'000, "k"), {WallTime(), kRisingLoadBit});
+  EXPECT_TRUE(piece.view().ends_with(std::string("\2\0\0\0\0\0\0\0\0", 9)));
+  EXPECT_EQ(version_needed(piece), version_of(Feature::kRisingLoads));
+  const Revision loaded = run("k", piece).revision;
+  EXPECT_GT(loaded, written);
+  ASSERT_EQ(run("k", piece).code, ResultCode::kApplied);
+  const auto delete_at = [this](Revision etag) {
+    return run("k", encode_delete("k", {.condition = {Condition::Kind::kRevision, etag}})).code;
+  };
+  EXPECT_EQ(delete_at(Revision(900)), ResultCode::kConditionFailed);
+  EXPECT_EQ(delete_at(loaded), ResultCode::kApplied);
 }
 
 TEST_P(StampedKeys, LoadAfterTheSeal_IsRefusedInBothHalvesOfASplit) {

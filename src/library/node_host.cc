@@ -218,14 +218,16 @@ Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
 }
 
 /// A node is ready once it has the registry. Its replica of the initial group, and the first range
-/// of a new cluster, come a moment later. So does the rise of an old cluster's version.
+/// of a new cluster, come a moment later. So do the rise of an old cluster's version, and the
+/// epoch of a copy.
 void EmbeddedNode::await_replicas(env::MonotonicTime deadline,
                                   std::shared_ptr<SlotFiller<Status>> done) {
   env::Executor& executor = node_.host().executor(0);
   node_.host().status(options_.initial_group, executor,
                       [this, &executor, deadline, done = std::move(done)](const auto& replica) {
                         const bool has_ranges =
-                            !kv_node_ || node_.controller().view()->ranges().size() > 0;
+                            !kv_node_ ||
+                            (kv_node_->is_open() && node_.controller().view()->ranges().size() > 0);
                         if (has_ranges && check_serving(node_) &&
                             (replica || !is_member_of(options_.initial_group))) {
                           return (*done)(Status::ok());

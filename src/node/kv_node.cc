@@ -11,11 +11,13 @@
 #include "cluster/members/leader_fitness.h"
 #include "keyspace/watch/watches.h"
 #include "kv/command.h"
+#include "kv/fence_command.h"
 #include "kv/reader_of.h"
 #include "kv/revision_floor.h"
 #include "kv/txn/step.h"
 #include "nodes/node_table.h"
 #include "service/admitted_write.h"
+#include "service/fence_gate.h"
 #include "service/history/write_holds.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
@@ -35,6 +37,7 @@ constexpr int64_t kPaceNoticeTimeoutNs = env::kSecond;
 /// Other requests wait for the locks that the later steps of a transaction release.
 bool is_vital_command(std::string_view command) {
   const std::optional<kv::Step::Kind> step = kv::step_kind(command);
+  if (kv::is_fence_command(command)) return !kv::is_fence_write(command);
   if (!step) return etcd::is_vital(command);
   return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock &&
          step != kv::Step::Kind::kDecide && step != kv::Step::Kind::kReject;
@@ -81,7 +84,8 @@ KvNode::KvNode(env::Environment& env, NodeListener& listener, KvNodeOptions opti
 
 KvNode::~KvNode() { destroy_host(); }
 
-Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) {
+Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
+                     uint64_t restored_at_s) {
   engine_ = std::move(engine);
   connect_engine(options);
   options.describe = [this, describe = std::move(options.describe)](nodes::SelfReport& report) {
@@ -106,6 +110,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
                             std::bind_front(&etcd::Stores::on_applied, stores_.get()),
                             std::bind_front(&upkeep::PinKeeper::on_progress, &pin_keeper_)};
+  MR_RETURN_IF_ERROR(connect_epochs(options, restored_at_s));
   const uint64_t buffer_bytes = options.host.buffer_bytes;
   const int64_t election_ns = options.host.election_ns;
   const int64_t request_timeout_ns = options.host.request_timeout_ns;
@@ -117,7 +122,34 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   stores_->start({options_.id, &node_.host(), admission_.get(),
                   [this] { return node_.controller().view(); }, election_ns, request_timeout_ns,
                   [this] { return services_[0]->version_wait(); }});
+  epochs_.start([this] {
+    set_closed(awaits_epoch_, false);
+    is_open_ = true;
+    if (options_.on_open) options_.on_open();
+  });
   return Status::ok();
+}
+
+// -- Epochs.
+
+Status KvNode::connect_epochs(NodeOptions& options, uint64_t restored_at_s) {
+  const Result<bool> is_closed = epochs_.open(options, restored_at_s);
+  if (!is_closed) return is_closed.status();
+  set_closed(awaits_epoch_, *is_closed);
+  options.describe_epoch = std::bind_front(&EpochKeeper::describe, &epochs_);
+  options.cluster.before_ready = std::bind_front(&EpochKeeper::on_replicas_exist, &epochs_);
+  auto& on_applied = options.replica_events.on_applied;
+  on_applied = [this, then = std::move(on_applied)](GroupId group) {
+    if (group == registry::kRegistryGroup) epochs_.on_registry_changed();
+    then(group);
+  };
+  return Status::ok();
+}
+
+void KvNode::set_closed(std::atomic<bool>& cause, bool is_closed) {
+  const MutexLock lock(closing_mutex_);
+  cause = is_closed;
+  context_.expects_restore = awaits_backup_ || awaits_epoch_;
 }
 
 // -- The engine.
@@ -143,7 +175,10 @@ void KvNode::connect_engine(NodeOptions& options) {
     return LogIndex(revision - std::min(revision, range.base));
   };
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
-  host.on_propose = std::bind_front(&upkeep::RangeMeter::see_command, &ranges_.meter());
+  host.on_propose = [this](GroupId group, std::string_view payload) {
+    ranges_.meter().see_command(group, payload);
+    first_write_.see_command(group, payload);
+  };
   options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);
   engine_->allow_formats_of(node_.facts().cluster_version);
   options.cluster.on_version_saved =
@@ -207,6 +242,7 @@ void KvNode::start_upkeep() {
       std::bind_front(&KvNode::measure_request_space, this));
   comparer_.start(host, env_.clock());
   usage_probe_.start(host, env_.clock(), watch_feed_);
+  first_write_.start();
 }
 
 bool KvNode::measure_request_space() {
@@ -222,6 +258,9 @@ void KvNode::start_expiry() {
       [this](GroupId range, SharedBytes command, Task done) {
         services_[0]->write_in_turn(admission_->background(), range, std::move(command),
                                     [done = std::move(done)](const auto&) mutable { done(); });
+      },
+      [this](GroupId range, uint64_t fence) {
+        service::meet_fence(context_, node_.host().executor(0), range, fence, [](const auto&) {});
       });
 }
 
@@ -233,6 +272,8 @@ void KvNode::stop_upkeep() {
   pin_keeper_.stop();
   comparer_.stop();
   usage_probe_.stop();
+  first_write_.stop();
+  epochs_.stop();
 }
 
 // -- Services.
@@ -302,7 +343,11 @@ void KvNode::start_services(uint64_t buffer_bytes) {
           return coordinator != options_.id &&
                  (host.is_silent(i, coordinator) || transactions_.has_failed(coordinator, since));
         },
-        context_.reservation_gate->reservations()));
+        context_.reservation_gate->reservations(),
+        [&host](GroupId range) {
+          const std::optional<host::ReplicaGlance> replica = host.glance(range);
+          return replica && replica->leader && !replica->leads;
+        }));
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
     peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
     keyspace::RouterOptions router = options_.router;

@@ -24,6 +24,8 @@
 #include "keyspace/router.h"
 #include "keyspace/txn/transactions.h"
 #include "kv/kv_engine.h"
+#include "node/epoch_keeper.h"
+#include "node/first_write.h"
 #include "node/node.h"
 #include "node/usage_probe.h"
 #include "service/node_service.h"
@@ -73,6 +75,8 @@ struct KvNodeOptions {
   keyspace::RouterOptions router;
   etcd::StoresOptions stores;
   ProcessFacts process;
+  /// Called once, on a worker, when is_open() becomes true. May be empty.
+  std::function<void()> on_open;
 };
 
 /// Counters for metrics.
@@ -121,11 +125,16 @@ class KvNode {
   }
   /// Call it after node().open(). `engine` must report to listeners(). Everything in `options` that
   /// concerns the engine is filled in here.
-  Status start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine);
+  /// `restored_at_s` is the value of -restored_at until `on_open` has been called for it.
+  Status start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
+               uint64_t restored_at_s = 0);
   /// The program considers the node ready for clients, forever. Any thread.
   void set_ready() { context_.ready = true; }
   /// While this is set, the node serves no keys. Any thread.
-  void set_expects_restore(bool expects) { context_.expects_restore = expects; }
+  void set_expects_restore(bool expects) { set_closed(awaits_backup_, expects); }
+  /// True once the node has its replicas and, if it has started from a copy, an epoch in which it
+  /// may serve their keys. Any thread.
+  bool is_open() const { return is_open_; }
   /// Announces that the node stops, and waits until others have taken its leaderships, at most for
   /// Node::kDrainNs. The services still answer. Not on a worker.
   void drain();
@@ -152,6 +161,8 @@ class KvNode {
  private:
   upkeep::StateComparerOptions comparer_options();
   void connect_engine(NodeOptions& options);
+  Status connect_epochs(NodeOptions& options, uint64_t restored_at_s);
+  void set_closed(std::atomic<bool>& cause, bool is_closed);
   void flush_in_background(Task done);
   void start_upkeep();
   void stop_upkeep();
@@ -179,6 +190,12 @@ class KvNode {
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.
   service::NodeServiceContext context_;
   Node node_;  ///< After the engine, which it uses.
+  EpochKeeper epochs_{env_, node_};
+  FirstWriteNotice first_write_{env_.clock(), node_};
+  Mutex closing_mutex_;  ///< Orders the changes of the next two, which both close the keys.
+  std::atomic<bool> awaits_backup_{false};
+  std::atomic<bool> awaits_epoch_{false};
+  std::atomic<bool> is_open_{false};
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
   std::unique_ptr<upkeep::RequestSweeper> request_sweeper_;
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;

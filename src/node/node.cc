@@ -29,6 +29,7 @@ class Node::HostReports final : public host::HostListener {
         controller_(*node.controller_),
         serve_keys_(std::move(options.serve_keys)),
         serve_pace_(std::move(options.serve_pace)),
+        describe_epoch_(std::move(options.describe_epoch)),
         events_(std::move(options.replica_events)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
@@ -60,6 +61,8 @@ class Node::HostReports final : public host::HostListener {
       node_.report_exchange_->on_request(from, request.payload.view(), std::move(respond));
     } else if (serve_pace_ && admission::is_pace_notice(request.payload.view())) {
       respond_with(serve_pace_(from, request.payload.view()), respond);
+    } else if (describe_epoch_ && from && request.payload.view() == kEpochQuery) {
+      respond(StatusCode::kOk, SharedBytes::copy_of(describe_epoch_()));
     } else if (nodes::gossip::is_exchange(request.payload)) {
       node_.gossip_->on_request(std::move(request.payload), std::move(respond));
     } else {
@@ -111,6 +114,7 @@ class Node::HostReports final : public host::HostListener {
   cluster::Controller& controller_;
   const KeyServer serve_keys_;
   const decltype(NodeOptions::serve_pace) serve_pace_;
+  const decltype(NodeOptions::describe_epoch) describe_epoch_;
   const ReplicaEvents events_;
 };
 
@@ -151,7 +155,10 @@ Status Node::start(NodeOptions options) {
   }
   make_gossip(options);
   // A node that has just joined did not know its cluster before.
-  options.cluster.before_ready = [this] { gossip_->start(*host_, registry_.view()->cluster()); };
+  options.cluster.before_ready = [this, then = std::move(options.cluster.before_ready)] {
+    gossip_->start(*host_, registry_.view()->cluster());
+    if (then) then();
+  };
   options.cluster.cluster_clock = &cluster_clock_;
   options.cluster.reports = &reports_;
   options.cluster.collect_reports = std::bind_front(&Node::collect_reports, this);

@@ -62,6 +62,9 @@ struct ReplicaEvents {
   std::function<void(const host::ProgressChanges&)> on_progress = [](const auto&) {};
 };
 
+/// The admin request with which a node asks another for its state_dir::EpochRecord.
+inline constexpr std::string_view kEpochQuery = "\xf7";
+
 struct NodeOptions {
   NodeId id;
   std::string state_dir;
@@ -73,6 +76,8 @@ struct NodeOptions {
   KeyServer serve_keys;  ///< Empty: such requests are refused.
   /// Handles an admission::PaceNotice of another node, on any worker. Empty: it is refused.
   std::function<Result<SharedBytes>(NodeId from, std::string_view)> serve_pace;
+  /// Responds to kEpochQuery, on any worker. Empty: it is refused.
+  std::function<std::string()> describe_epoch;
   ReplicaEvents replica_events;
   /// Optional. Adds to what the node reports of itself. Called on any worker, each second.
   std::function<void(nodes::SelfReport&)> describe;

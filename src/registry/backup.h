@@ -22,6 +22,8 @@ inline constexpr size_t kBackupLocationBytesMax = 2048;
 inline constexpr size_t kBackupMessageBytesMax = 1024;
 /// The oldest groups decide about health, so a record needs no others.
 inline constexpr size_t kBackupGroupsMax = 64;
+inline constexpr size_t kBackupGapsMax = 32;
+inline constexpr size_t kBackupHeadBytesMax = 256;
 /// ReportBackup::restore_point_ms never moves back, so a mistake in it would last until that time.
 inline constexpr uint64_t kRestorePointLeadMsMax = 3'600'000;
 /// Two times may be this far out of order because of clock offsets or a delayed report.
@@ -80,6 +82,39 @@ struct BackupDetails {
   friend bool operator==(const BackupDetails&, const BackupDetails&) = default;
 };
 
+/// The times of two restore points between which no agent has saved any.
+struct BackupGap {
+  uint64_t from_ms = 0;
+  uint64_t until_ms = 0;
+
+  static constexpr size_t kEncodedBytesMin = 16;
+  friend bool operator==(const BackupGap&, const BackupGap&) = default;
+};
+
+/// The part of a record that needs cluster version 7.
+struct BackupChecks {
+  std::string epoch = {};  ///< The Epoch::text() of what the agent has saved last.
+  /// What the agent is about to write. A location that has more belongs to another history.
+  std::string head = {};
+  /// The cluster was copied or rewound, and no agent has saved the present epoch since.
+  bool is_of_other_history = false;
+  bool is_agent_old = false;         ///< It does not know the cluster's version.
+  std::vector<BackupGap> gaps = {};  ///< The newest ones, oldest first.
+  uint32_t gap_count = 0;
+  // -- The agent's own verification.
+  uint32_t verify_max_age_seconds = 0;  ///< 0 promises nothing.
+  uint64_t verify_promised_ms = 0;      ///< Its age counts from here until there is one.
+  uint64_t scrubbed_ms = 0;             ///< When the last complete pass over all files began.
+  // -- Requests for a restore point are numbered from 1.
+  uint64_t point_requests = 0;
+  uint64_t point_requests_served = 0;
+  uint64_t served_point_ms = 0;
+  // -- The restore point of an agent that is stopping, until that or a later one is saved.
+  std::string last_point_error = {};
+  uint64_t last_point_error_ms = 0;
+  friend bool operator==(const BackupChecks&, const BackupChecks&) = default;
+};
+
 struct BackupRecord {
   std::string name;  ///< Follows the rules for the names of feeds.
   std::string location = {};
@@ -89,6 +124,7 @@ struct BackupRecord {
   uint64_t restore_point_ms = 0;  ///< The newest time that can be restored.
   uint32_t max_age_seconds = 0;   ///< 0: the backup never counts as stale.
   BackupDetails details = {};     ///< Has its own section in a snapshot.
+  BackupChecks checks = {};       ///< So has this.
 
   bool has_details() const { return details != BackupDetails(); }
 
@@ -126,6 +162,24 @@ struct BackupProgress {
   friend bool operator==(const BackupProgress&, const BackupProgress&) = default;
 };
 
+/// The part of a report that needs cluster version 7. The record keeps what is absent.
+struct BackupCheckReport {
+  uint32_t agent_version = 0;  ///< The newest cluster version that the agent knows.
+  std::string epoch = {};      ///< kWrongEpoch unless it is empty, or that of the cluster.
+  std::optional<std::string> head = {};
+  /// With `head`: kWrongHead unless the record has one of the two. A delayed report thus cannot
+  /// move the head back, and an agent notices that its cluster was rewound while it ran.
+  std::optional<std::string> previous_head = {};
+  std::optional<std::vector<BackupGap>> gaps = {};
+  uint32_t gap_count = 0;  ///< If there are more than `gaps` lists.
+  std::optional<uint32_t> verify_max_age_seconds = {};
+  std::optional<uint64_t> scrubbed_ms = {};
+  uint64_t point_requests_served = 0;
+  uint64_t served_point_ms = 0;
+  std::optional<std::string> last_point_error = {};  ///< Empty: the point is saved.
+  friend bool operator==(const BackupCheckReport&, const BackupCheckReport&) = default;
+};
+
 /// Adds a record, or updates the given fields of one. kConflict: the record has a follower that is
 /// neither `follower` nor `replaces`. kWrongLocation: it has another location id.
 struct ReportBackup {
@@ -137,12 +191,19 @@ struct ReportBackup {
   std::optional<uint32_t> max_age_seconds = {};
   uint64_t now_ms = 0;
   std::optional<BackupProgress> progress = {};
+  std::optional<BackupCheckReport> checks = {};
   friend bool operator==(const ReportBackup&, const ReportBackup&) = default;
 };
 
 /// What an operator's command tells an existing record. It needs no turn.
 struct NoteBackupEvent {
-  enum class Type : uint8_t { kBaseRequested, kVerified, kVerifyFailed, kLossAccepted };
+  enum class Type : uint8_t {
+    kBaseRequested,
+    kVerified,
+    kVerifyFailed,
+    kLossAccepted,
+    kPointRequested
+  };
   std::string name;
   Type type = Type::kBaseRequested;
   std::string location_id = {};  ///< Of the location that was verified.
@@ -152,7 +213,7 @@ struct NoteBackupEvent {
   friend bool operator==(const NoteBackupEvent&, const NoteBackupEvent&) = default;
 };
 constexpr NoteBackupEvent::Type last_of(NoteBackupEvent::Type) {
-  return NoteBackupEvent::Type::kLossAccepted;
+  return NoteBackupEvent::Type::kPointRequested;
 }
 
 struct DeleteBackup {
@@ -188,6 +249,22 @@ template <class Io, MaybeConst<BackupRecord> T>
 void fields(Io& io, T& backup) {
   io(backup.name, backup.location, backup.follower, backup.reports, backup.reported_ms,
      backup.restore_point_ms, backup.max_age_seconds);
+}
+template <class Io, MaybeConst<BackupGap> T>
+void fields(Io& io, T& gap) {
+  io(gap.from_ms, gap.until_ms);
+}
+template <class Io, MaybeConst<BackupChecks> T>
+void fields(Io& io, T& c) {
+  io(c.epoch, c.head, c.is_of_other_history, c.is_agent_old, c.gaps, c.gap_count,
+     c.verify_max_age_seconds, c.verify_promised_ms, c.scrubbed_ms, c.point_requests,
+     c.point_requests_served, c.served_point_ms, c.last_point_error, c.last_point_error_ms);
+}
+template <class Io, MaybeConst<BackupCheckReport> T>
+void fields(Io& io, T& r) {
+  io(r.agent_version, r.epoch, r.head, r.previous_head, r.gaps, r.gap_count,
+     r.verify_max_age_seconds, r.scrubbed_ms, r.point_requests_served, r.served_point_ms,
+     r.last_point_error);
 }
 template <class Io, MaybeConst<BackupPeriod> T>
 void fields(Io& io, T& period) {

@@ -44,7 +44,8 @@ uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purp
   if (!has_feature(view.cluster_version(), Feature::kRanges)) return kOldestVersion;
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
-       std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view))) {
+       std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view) ||
+       view.epoch() != Epoch())) {
     return kZonesVersion;
   }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
@@ -260,8 +261,11 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
     : view_(std::move(view)),
       version_(version_to_write(*view_, purpose)),
       groups_(view_->groups()),
-      lacks_details_(purpose == Purpose::kSnapshot &&
-                     std::ranges::any_of(*view_->backups(), &BackupRecord::has_details)),
+      lacks_bare_epoch_(purpose == Purpose::kBackup && view_->epoch() != Epoch()),
+      lacks_history_(purpose == Purpose::kSnapshot && has_history_section(*view_)),
+      lacks_details_(lacks_history_ ||
+                     (purpose == Purpose::kSnapshot &&
+                      std::ranges::any_of(*view_->backups(), &BackupRecord::has_details))),
       lacks_consumers_(lacks_details_ ||
                        (purpose == Purpose::kSnapshot &&
                         std::ranges::any_of(*view_->feeds(), &FeedRecord::has_later_fields))),
@@ -311,12 +315,18 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(restores_written_, true)) io(view_->restores());
   if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
+  if (std::exchange(lacks_bare_epoch_, false)) {
+    io(FeedTable(), BackupTable(), view_->epoch(), /*is_written=*/false, FenceTable());
+  }
   if (std::exchange(lacks_feeds_, false)) io(*view_->feeds());
   if (std::exchange(lacks_backups_, false)) io(*view_->backups());
   if (!std::exchange(lacks_consumers_, false)) return;
   for (const FeedRecord& feed : *view_->feeds()) io(feed.is_compact, feed.consumer);
   if (!std::exchange(lacks_details_, false)) return;
   for (const BackupRecord& backup : *view_->backups()) io(backup.details);
+  if (!std::exchange(lacks_history_, false)) return;
+  io(view_->epoch(), view_->is_written_, view_->fences());
+  for (const BackupRecord& backup : *view_->backups()) io(backup.checks);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -451,6 +461,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= kZonesVersion && in.remaining() > 0 && !read_backup_details(in, view)) {
     return corrupt("malformed details of backups");
   }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_history(in, view)) {
+    return corrupt("malformed epoch, fences or checks of backups");
+  }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
       version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {
@@ -478,20 +491,6 @@ Result<RegistryView> RegistryReader::read_change(const RegistryView& before,
   after.nodes_ = change->nodes_;
   change->for_each_group([&after](const GroupRecord& group) { after.put_group(group); });
   return after;
-}
-
-uint64_t hash_of(std::shared_ptr<const RegistryView> view) {
-  // FNV-1a, 64 bits.
-  uint64_t hash = 0xcbf29ce484222325ULL;
-  RegistryWriter writer(std::move(view));
-  std::string piece;
-  for (writer.next(limits::kSnapshotChunkBytes, piece); !piece.empty();
-       writer.next(limits::kSnapshotChunkBytes, piece)) {
-    for (const char c : piece) {
-      hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3ULL;
-    }
-  }
-  return hash;
 }
 
 }  // namespace multiraft::registry

@@ -16,7 +16,8 @@ class RegistryWriter {
  public:
   /// A backup has the oldest format that can hold its users, stores, targets and labels, so that
   /// older programs can read it. What that leaves out says nothing about a restored cluster.
-  /// It has no feeds either, because a backup has no pins, and no records of backups.
+  /// It has no feeds either, because a backup has no pins, and no records of backups or
+  /// fences.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 
   explicit RegistryWriter(std::shared_ptr<const RegistryView> view,
@@ -44,6 +45,8 @@ class RegistryWriter {
   bool targets_written_ = false;
   bool keys_written_ = false;
   // -- These sections are still to be written.
+  bool lacks_bare_epoch_;  ///< With empty sections before and after it.
+  bool lacks_history_;
   bool lacks_details_;
   bool lacks_consumers_;
   bool lacks_backups_;
@@ -73,9 +76,13 @@ class RegistryReader {
   static bool read_backups(ByteReader& in, RegistryView& view);
   static bool read_consumers(ByteReader& in, RegistryView& view);
   static bool read_backup_details(ByteReader& in, RegistryView& view);
+  static bool read_history(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };
+
+/// True if a snapshot needs its last section, which has the epoch, fences and checks of backups.
+bool has_history_section(const RegistryView& view);
 
 /// Equal states have equal hashes.
 uint64_t hash_of(std::shared_ptr<const RegistryView> view);

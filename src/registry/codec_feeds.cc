@@ -1,4 +1,5 @@
-// The last sections of a snapshot, which have the feeds and the records of backups.
+// The last sections of a snapshot, which have the feeds, the records of backups, the epoch and the
+// fences.
 
 #include <algorithm>
 #include <memory>
@@ -42,9 +43,31 @@ bool RegistryReader::read_consumers(ByteReader& in, RegistryView& view) {
 bool RegistryReader::read_backup_details(ByteReader& in, RegistryView& view) {
   BackupTable backups = *view.backups();
   for (BackupRecord& backup : backups) FieldDecoder{in}(backup.details);
-  if (in.failed() || std::ranges::none_of(backups, &BackupRecord::has_details)) return false;
+  const bool is_needed =
+      in.remaining() > 0 || std::ranges::any_of(backups, &BackupRecord::has_details);
+  if (in.failed() || !is_needed) return false;
   view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
   return are_valid(*view.backups()) && has_feature(view.cluster_version(), Feature::kBackupDetails);
+}
+
+bool has_history_section(const RegistryView& view) {
+  const auto has_checks = [](const BackupRecord& each) { return each.checks != BackupChecks(); };
+  return view.epoch() != Epoch() || view.is_written_ || view.fences() != FenceTable() ||
+         std::ranges::any_of(*view.backups(), has_checks);
+}
+
+bool RegistryReader::read_history(ByteReader& in, RegistryView& view) {
+  FenceTable fences;
+  BackupTable backups = *view.backups();
+  FieldDecoder io{in};
+  io(view.epoch_, view.is_written_, fences);
+  for (BackupRecord& backup : backups) io(backup.checks);
+  if (in.failed() || !view.epoch_.is_valid() || !fences.is_valid() || !are_valid(backups)) {
+    return false;
+  }
+  view.fences_ = std::make_shared<const FenceTable>(std::move(fences));
+  view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
+  return has_history_section(view) && has_feature(view.cluster_version(), Feature::kEpochs);
 }
 
 }  // namespace multiraft::registry

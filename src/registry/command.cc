@@ -158,8 +158,14 @@ struct CommandFields {
   void operator()(FeedPinned& c) { io(c.number); }
   void operator()(ReportBackup& c) {
     io(c.name, c.location, c.follower, c.replaces, c.restore_point_ms, c.max_age_seconds, c.now_ms);
-    unless_default(c.progress);
+    if (!continues(c.progress || c.checks)) return;
+    io(c.progress);
+    unless_default(c.checks);
+    io.require(c.progress || c.checks);
   }
+  void operator()(BeginEpoch& c) { io(c.previous, c.id, c.cause, c.now_ms); }
+  void operator()(UpdateFence& c) { io(c); }
+  void operator()(NoteFirstWrite& /*c*/) {}
   void operator()(NoteBackupEvent& c) {
     io(c.name, c.type, c.location_id, c.message, c.requests_base, c.now_ms);
   }
@@ -195,6 +201,9 @@ constexpr Addition kAdditions[] = {
     {59, version_of(Feature::kKeptVoters)},        // AbandonSuccessors.
     {60, version_of(Feature::kFeedConsumers)},     // SetFeedConsumer.
     {61, version_of(Feature::kBackupDetails)},     // NoteBackupEvent.
+    {62, version_of(Feature::kEpochs)},            // BeginEpoch.
+    {63, version_of(Feature::kWriteFences)},       // UpdateFence.
+    {64, version_of(Feature::kRisingLoads)},       // NoteFirstWrite.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -237,6 +246,10 @@ Status status_of(RegistryCode code, const std::string& text) {
     case RegistryCode::kInProgress:
     case RegistryCode::kMerging:
     case RegistryCode::kWrongLocation:
+    case RegistryCode::kWrongEpoch:
+    case RegistryCode::kWrongHead:
+    case RegistryCode::kFenceOverlaps:
+    case RegistryCode::kFenceTakenOver:
       return {StatusCode::kConflict, text};
     case RegistryCode::kExhausted:
       // Not kOverloaded, because a retry does not help until something else has changed.
@@ -272,8 +285,12 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
     return version_of(Feature::kCompactFeeds);
   }
-  if (const auto* report = std::get_if<ReportBackup>(&command); report && report->progress) {
-    return version_of(Feature::kBackupDetails);
+  const auto* report = std::get_if<ReportBackup>(&command);
+  if (report && report->checks) return version_of(Feature::kBackupChecks);
+  if (report && report->progress) return version_of(Feature::kBackupDetails);
+  if (const auto* event = std::get_if<NoteBackupEvent>(&command);
+      event && event->type == NoteBackupEvent::Type::kPointRequested) {
+    return version_of(Feature::kBackupChecks);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   if (const auto* user = std::get_if<PutUser>(&command);

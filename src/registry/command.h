@@ -15,7 +15,9 @@
 #include "multiraft/types.h"
 #include "placement/rule.h"
 #include "registry/backup.h"
+#include "registry/epoch.h"
 #include "registry/feed.h"
+#include "registry/fence.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
 #include "registry/restore.h"
@@ -537,6 +539,11 @@ struct AbandonSuccessors {
   friend bool operator==(const AbandonSuccessors&, const AbandonSuccessors&) = default;
 };
 
+/// Ends RegistryView::is_unused().
+struct NoteFirstWrite {
+  friend bool operator==(const NoteFirstWrite&, const NoteFirstWrite&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -549,7 +556,7 @@ using CommandVariant =
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
                  ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
                  DeleteFeed, FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors,
-                 SetFeedConsumer, NoteBackupEvent>;
+                 SetFeedConsumer, NoteBackupEvent, BeginEpoch, UpdateFence, NoteFirstWrite>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.
@@ -576,8 +583,12 @@ enum class RegistryCode : uint64_t {
   kMerging = 7,        ///< The range is being merged.
   kDenied = 8,         ///< See CheckedCommand.
   kWrongLocation = 9,  ///< The record of a backup has the id of another location.
+  kWrongEpoch = 10,    ///< A backup agent is saving another history.
+  kFenceOverlaps = 11,
+  kFenceTakenOver = 12,
+  kWrongHead = 13,  ///< See BackupCheckReport::previous_head.
 };
-constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kWrongLocation; }
+constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kWrongHead; }
 
 /// The result for one group of CreateGroups.
 struct NewGroupOutcome {

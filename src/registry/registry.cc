@@ -82,6 +82,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   shrink_ranges(changed);
   follow_operations(changed);
   rewind_restore(command);
+  interrupt_fences(command);
   edit().version_ = LogIndex(new_version());
   return outcome;
 }

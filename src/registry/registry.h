@@ -151,6 +151,15 @@ class Registry {
   /// After each command: if it may have lost loaded keys, an unfinished restore must start over.
   void rewind_restore(const RegistryCommand& command);
 
+  // -- registry_epochs.cc
+  RegistryOutcome run(const BeginEpoch& command);
+  RegistryOutcome run(const NoteFirstWrite& command);
+
+  // -- registry_fences.cc
+  RegistryOutcome run(const UpdateFence& command);
+  /// After each command: if it may have lost writes, no holder may finish as if it had not.
+  void interrupt_fences(const RegistryCommand& command);
+
   // -- registry_feeds.cc
   RegistryOutcome run(const PutFeed& command);
   RegistryOutcome run(const DeleteFeed& command);

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/utf8.h"
 #include "registry/backup.h"
 #include "registry/registry.h"
@@ -36,6 +37,20 @@ std::string backup_progress_fault(const BackupProgress& progress) {
   return backup_text_fault("an error", progress.error.value_or(""), kBackupMessageBytesMax);
 }
 
+std::string backup_checks_fault(const BackupCheckReport& report) {
+  if (!is_backup_id(report.epoch)) return "an epoch " + feed_name_rule();
+  const auto is_gap = [](const BackupGap& gap) { return gap.from_ms != 0 && gap.until_ms != 0; };
+  if (report.gaps &&
+      (report.gaps->size() > kBackupGapsMax || !std::ranges::all_of(*report.gaps, is_gap))) {
+    return "a report can list at most " + std::to_string(kBackupGapsMax) +
+           " gaps, each with both of its times: send the newest ones";
+  }
+  std::string fault = backup_text_fault("a head", report.head.value_or(""), kBackupHeadBytesMax);
+  if (!fault.empty()) return fault;
+  return backup_text_fault("an error", report.last_point_error.value_or(""),
+                           kBackupMessageBytesMax);
+}
+
 RegistryOutcome no_such_backup() {
   return not_found("there is no backup with this name; multiraftctl backup list shows them");
 }
@@ -47,6 +62,18 @@ RegistryOutcome wrong_location(const BackupRecord& backup) {
                     "), and this is another one. Check the mount or the endpoint. To begin a new "
                     "backup in its place, run multiraftctl backup forget " +
                     backup.name);
+}
+
+bool expects_head(const ReportBackup& report, const std::string& head) {
+  if (!report.checks || !report.checks->head || !report.checks->previous_head) return true;
+  return head == report.checks->head || head == report.checks->previous_head;
+}
+
+RegistryOutcome wrong_head(const ReportBackup& report) {
+  return refuse(RegistryCode::kWrongHead,
+                "the record of backup " + report.name +
+                    " does not have the head that this agent has announced last. Read the record "
+                    "again, and compare it with the location");
 }
 
 /// True if the record claims restore points that `next` lacks although they were to be kept.
@@ -127,10 +154,54 @@ void take_progress(BackupRecord& backup, const BackupProgress& progress, uint64_
   details.placeholder = progress.placeholder;
 }
 
+void take_checks(BackupRecord& backup, const BackupCheckReport& report, uint64_t now_ms) {
+  BackupChecks& checks = backup.checks;
+  if (!report.epoch.empty()) {
+    checks.epoch = report.epoch;
+    checks.is_of_other_history = false;
+  }
+  if (report.head) checks.head = *report.head;
+  if (report.gaps) {
+    checks.gaps = *report.gaps;
+    checks.gap_count = std::max(report.gap_count, static_cast<uint32_t>(checks.gaps.size()));
+  }
+  if (report.verify_max_age_seconds) {
+    checks.verify_max_age_seconds = *report.verify_max_age_seconds;
+    // An agent that keeps restarting must not postpone the time at which it is overdue.
+    if (checks.verify_promised_ms == 0 || checks.verify_promised_ms > now_ms) {
+      checks.verify_promised_ms = now_ms;
+    }
+  }
+  if (report.scrubbed_ms) checks.scrubbed_ms = *report.scrubbed_ms;
+  const uint64_t served = std::min(report.point_requests_served, checks.point_requests);
+  if (served > checks.point_requests_served) {
+    checks.point_requests_served = served;
+    checks.served_point_ms = report.served_point_ms;
+  }
+  if (report.last_point_error) {
+    checks.last_point_error = *report.last_point_error;
+    checks.last_point_error_ms = checks.last_point_error.empty() ? 0 : now_ms;
+  } else if (backup.restore_point_ms > checks.last_point_error_ms) {
+    checks.last_point_error.clear();
+    checks.last_point_error_ms = 0;
+  }
+}
+
+/// An agent that knows no epochs would never renew the promises of its predecessor.
+void drop_outdated_checks(BackupChecks& checks) {
+  checks = {.epoch = checks.epoch,
+            .head = checks.head,
+            .point_requests = checks.point_requests,
+            .point_requests_served = checks.point_requests_served,
+            .served_point_ms = checks.served_point_ms};
+}
+
+bool is_from_agent(const ReportBackup& report) { return !report.follower.value_or("").empty(); }
+
 /// For a report of `backup save`, or of a follower of 0.4.0.
 void drop_outdated_details(BackupRecord& backup, const ReportBackup& report) {
   // Such a follower would never renew what its predecessor has reported.
-  if (!report.follower.value_or("").empty()) backup.details.contents = {};
+  if (is_from_agent(report)) backup.details.contents = {};
   // Each `backup save` writes new files, to which earlier findings do not apply.
   const bool is_new_save = !report.follower && report.restore_point_ms != 0;
   if (is_new_save && backup.details.location_id.empty()) backup.details = {};
@@ -152,6 +223,16 @@ void take_verification(BackupDetails& details, const NoteBackupEvent& event) {
   }
 }
 
+bool has_valid_checks(const BackupChecks& checks) {
+  return backup_checks_fault({.epoch = checks.epoch,
+                              .head = checks.head,
+                              .gaps = checks.gaps,
+                              .last_point_error = checks.last_point_error})
+             .empty() &&
+         checks.point_requests_served <= checks.point_requests &&
+         checks.point_requests < UINT64_MAX / 2;
+}
+
 bool has_valid_details(const BackupDetails& details) {
   return is_backup_id(details.location_id) && details.contents.groups.size() <= kBackupGroupsMax &&
          backup_text_fault("", details.last_error, kBackupMessageBytesMax).empty() &&
@@ -169,7 +250,8 @@ std::string fault_of(const ReportBackup& report) {
   }
   std::string fault = backup_text_fault("the location of a backup", report.location.value_or(""),
                                         kBackupLocationBytesMax);
-  return fault.empty() && report.progress ? backup_progress_fault(*report.progress) : fault;
+  if (fault.empty() && report.progress) fault = backup_progress_fault(*report.progress);
+  return fault.empty() && report.checks ? backup_checks_fault(*report.checks) : fault;
 }
 
 std::string fault_of(const NoteBackupEvent& event) {
@@ -185,7 +267,7 @@ bool are_valid(const BackupTable& backups) {
   for (size_t i = 0; i < backups.size(); ++i) {
     const BackupRecord& backup = backups[i];
     if (!fault_of(ReportBackup{backup.name, backup.location, backup.follower}).empty() ||
-        !has_valid_details(backup.details)) {
+        !has_valid_details(backup.details) || !has_valid_checks(backup.checks)) {
       return false;
     }
     if (backup.reports == 0 || (i > 0 && backup.name <= backups[i - 1].name)) return false;
@@ -201,6 +283,7 @@ RegistryOutcome apply_to(BackupTable& backups, const ReportBackup& report) {
   }
   auto backup = std::ranges::lower_bound(backups, report.name, {}, &BackupRecord::name);
   if (backup == backups.end() || backup->name != report.name) {
+    if (!expects_head(report, "")) return wrong_head(report);
     if (backups.size() == kBackupsMax) {
       return exhausted("the cluster has records of " + std::to_string(kBackupsMax) +
                        " backups, its limit: delete one with multiraftctl backup forget");
@@ -211,16 +294,28 @@ RegistryOutcome apply_to(BackupTable& backups, const ReportBackup& report) {
   const std::string_view id = report.progress ? report.progress->location_id : std::string_view();
   const std::string& expected_id = backup->details.location_id;
   if (!id.empty() && !expected_id.empty() && id != expected_id) return wrong_location(*backup);
+  if (backup->checks.is_of_other_history && is_from_agent(report) && !report.checks) {
+    return refuse(RegistryCode::kWrongEpoch,
+                  "this cluster was copied or rewound, so backup " + report.name +
+                      " has another history, which this agent is too old to check. Upgrade "
+                      "multiraftctl, or choose a new location");
+  }
   const std::string& holder = backup->follower;
   if (!holder.empty() && holder != report.follower && holder != report.replaces) {
     return conflict("backup " + report.name + " has the agent " + holder +
                     ": if that process has ended, name it in \"replaces\"");
   }
+  if (!expects_head(report, backup->checks.head)) return wrong_head(report);
   backup->restore_point_ms = std::max(backup->restore_point_ms, report.restore_point_ms);
   if (report.progress) {
     take_progress(*backup, *report.progress, report.now_ms);
   } else {
     drop_outdated_details(*backup, report);
+  }
+  if (report.checks) {
+    take_checks(*backup, *report.checks, report.now_ms);
+  } else if (is_from_agent(report)) {
+    drop_outdated_checks(backup->checks);
   }
   if (report.location) backup->location = *report.location;
   if (report.follower) backup->follower = *report.follower;
@@ -247,6 +342,9 @@ RegistryOutcome apply_to(BackupTable& backups, const NoteBackupEvent& event) {
   switch (event.type) {
     case NoteBackupEvent::Type::kBaseRequested:
       ++details.base_requests;
+      break;
+    case NoteBackupEvent::Type::kPointRequested:
+      ++backup->checks.point_requests;
       break;
     case NoteBackupEvent::Type::kLossAccepted:
       details.history_lost_ms = 0;
@@ -277,7 +375,24 @@ RegistryOutcome Registry::change_backups(const Command& command) {
 }
 
 RegistryOutcome Registry::run(const ReportBackup& c) {
-  return view_->empty() ? no_cluster() : change_backups(c);
+  if (view_->empty()) return no_cluster();
+  const std::string epoch = view_->epoch().text();
+  if (c.checks && is_feed_name(c.checks->epoch) && c.checks->epoch != epoch) {
+    return refuse(RegistryCode::kWrongEpoch,
+                  "the agent is saving the epoch " + c.checks->epoch +
+                      ", but the cluster is now in the epoch " + epoch +
+                      ". Start the agent again to learn whether its location can continue");
+  }
+  BackupTable backups = *view_->backups();
+  RegistryOutcome outcome = apply_to(backups, c);
+  if (!outcome.changed) return outcome;
+  const auto backup = std::ranges::find(backups, c.name, &BackupRecord::name);
+  if (backup != backups.end() && is_from_agent(c) &&
+      has_feature(view_->cluster_version(), Feature::kBackupChecks)) {
+    backup->checks.is_agent_old = !c.checks || c.checks->agent_version < view_->cluster_version();
+  }
+  edit().backups_ = std::make_shared<const BackupTable>(std::move(backups));
+  return outcome;
 }
 RegistryOutcome Registry::run(const NoteBackupEvent& c) { return change_backups(c); }
 RegistryOutcome Registry::run(const DeleteBackup& c) { return change_backups(c); }

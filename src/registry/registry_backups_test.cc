@@ -123,6 +123,8 @@ TEST_F(RegistryBackups, Commands_HaveTheDocumentedBytes) {
 }
 
 TEST_F(RegistryBackups, Snapshot_EndsWithTheRecords_AndABackupHasNone) {
+  apply_ = {};
+  apply_(testing::bootstrap(1, 1, {1, 6}));
   const size_t bytes_without = state().size();
   apply_(ReportBackup{"b", "l", "f", "", 7, 8, 9});
   EXPECT_EQ(absl::BytesToHexString(state().substr(bytes_without)),

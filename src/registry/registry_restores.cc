@@ -92,16 +92,18 @@ bool may_lose_loaded_keys(const RegistryCommand& command, const RestoreRecord& r
   if (const auto* deletion = std::get_if<DeleteGroup>(&command)) {
     return restore.covers(deletion->group, {}, {});
   }
-  return std::holds_alternative<RecoverGroups>(command) ||
-         std::holds_alternative<FillGap>(command) ||
-         std::holds_alternative<RestoreRegistry>(command);
+  return may_lose_writes(command);
 }
 
 }  // namespace
 
 bool RestoreRecord::covers(GroupId group, std::string_view start, std::string_view end) const {
+  if (is_range_group(group)) return covers_keys(start, end);
+  return is_full() || std::ranges::binary_search(scope.groups, group);
+}
+
+bool RestoreRecord::covers_keys(std::string_view start, std::string_view end) const {
   if (is_full()) return true;
-  if (!is_range_group(group)) return std::ranges::binary_search(scope.groups, group);
   return std::ranges::any_of(scope.spans, [&](const RestoreSpan& span) {
     return (span.end.empty() || start < span.end) && (end.empty() || span.start < end);
   });
@@ -132,8 +134,21 @@ RegistryOutcome Registry::run(const UpdateRestore& c) {
   Restores restores = view_->restores();
   RegistryOutcome outcome = update_restores(c, restores);
   if (!outcome.changed) return outcome;
-  if (c.action == UpdateRestore::Action::kFinish && restores.back().is_full() &&
-      has_feature(view_->cluster_version(), Feature::kBackupDetails)) {
+  for (const FenceRecord& fence : view_->fences().fences) {
+    if (c.action != UpdateRestore::Action::kBegin) break;
+    if (!restores.back().covers_keys(fence.start, fence.end)) continue;
+    return conflict("the fence " + std::to_string(fence.id) +
+                    " covers some of these keys. multiraftctl fence list shows how to finish or "
+                    "lift it");
+  }
+  const bool ends_full_restore =
+      c.action == UpdateRestore::Action::kFinish && restores.back().is_full();
+  if (ends_full_restore && has_feature(view_->cluster_version(), Feature::kEpochs)) {
+    // The number of the run comes from the clock, so it tells two copies apart.
+    const auto id = static_cast<uint32_t>(c.run ^ (c.run >> 32) ^ c.now_ms);
+    run(BeginEpoch{view_->epoch().text(), id, EpochCause::kRestore, c.now_ms});
+  }
+  if (ends_full_restore && has_feature(view_->cluster_version(), Feature::kBackupDetails)) {
     // The backups of the saved cluster do not continue here, which health must not hide. This is
     // refused only if the cluster has other records.
     run(ReportBackup{.name = "restored",

@@ -28,6 +28,10 @@ RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
       has_feature(c.version, Feature::kZones)) {
     adopt_default_group();
   }
+  if (!has_feature(view_->cluster_version(), Feature::kRisingLoads) &&
+      has_feature(c.version, Feature::kRisingLoads)) {
+    edit().is_written_ = true;
+  }
   edit().cluster_version_ = c.version;
   return done();
 }

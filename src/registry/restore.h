@@ -69,6 +69,8 @@ struct RestoreRecord {
   bool is_full() const { return source.part == 0; }
   /// True if the restore loads any of the keys [start, end) of this group or range.
   bool covers(GroupId group, std::string_view start, std::string_view end) const;
+  /// The same for the sharded keyspace.
+  bool covers_keys(std::string_view start, std::string_view end) const;
 
   static constexpr size_t kEncodedBytesMin = 81;
   friend bool operator==(const RestoreRecord&, const RestoreRecord&) = default;

@@ -61,6 +61,13 @@ inline RegistryOutcome serials_used_up() {
   return exhausted("all replica ids of this cluster are used up");
 }
 
+/// True for the commands of a recovery, after which groups may lack acknowledged writes.
+inline bool may_lose_writes(const RegistryCommand& command) {
+  return std::holds_alternative<RecoverGroups>(command) ||
+         std::holds_alternative<FillGap>(command) ||
+         std::holds_alternative<RestoreRegistry>(command);
+}
+
 inline void add_member(GroupRecord& group, ReplicaId replica, bool voter) {
   const auto at =
       std::lower_bound(group.members.begin(), group.members.end(), replica,

@@ -11,10 +11,13 @@
 #include <vector>
 
 #include "auth/user_table.h"
+#include "base/cluster_version.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
 #include "registry/backup.h"
+#include "registry/epoch.h"
 #include "registry/feed.h"
+#include "registry/fence.h"
 #include "registry/former_ports.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
@@ -111,6 +114,15 @@ class RegistryView {
   /// Never null.
   const std::shared_ptr<const BackupTable>& backups() const { return backups_; }
 
+  const Epoch& epoch() const { return epoch_; }
+  /// True if the cluster has never stored a key, and so has issued no ETag. That is unknown, and
+  /// false, for a cluster that was created before version 7 or has lost its registry.
+  bool is_unused() const {
+    return has_feature(cluster_version_, Feature::kRisingLoads) && !is_written_ &&
+           restorations() == 0;
+  }
+  const FenceTable& fences() const { return *fences_; }
+
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
   const std::vector<RemainingReplica>& remaining() const { return *remaining_; }
@@ -142,6 +154,7 @@ class RegistryView {
   friend class Registry;
   friend class RegistryReader;
   friend class RegistryWriter;
+  friend bool has_history_section(const RegistryView& view);
 
   static constexpr size_t kBuckets = 256;
   using Bucket = std::vector<std::shared_ptr<const GroupRecord>>;  ///< Sorted by id.
@@ -206,6 +219,9 @@ class RegistryView {
   std::shared_ptr<const KeyTable> keys_ = std::make_shared<const KeyTable>();
   std::shared_ptr<const FeedTable> feeds_ = std::make_shared<const FeedTable>();
   std::shared_ptr<const BackupTable> backups_ = std::make_shared<const BackupTable>();
+  Epoch epoch_;
+  bool is_written_ = false;
+  std::shared_ptr<const FenceTable> fences_ = std::make_shared<const FenceTable>();
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =
@@ -234,6 +250,10 @@ void RegistryView::for_each_change(const RegistryView& before, const RegistryVie
     }
   }
 }
+
+/// Changes with the users, their tokens, the revoked keys and the placement rules. It covers their
+/// encoding, and so any field that they gain. The registry in a backup has the same digest.
+uint64_t access_digest(const RegistryView& view);
 
 /// Where clients reach the store at this node, like "https://a:2379". Empty: the node opens no
 /// ports.

@@ -3,6 +3,7 @@
 
 #include "responses/backups.h"
 #include "responses/cluster.h"
+#include "responses/fences.h"
 #include "responses/groups.h"
 #include "responses/history.h"
 #include "responses/keys.h"
@@ -18,8 +19,8 @@ struct ResponseList {
 using AllResponses =
     ResponseList<Item<Owned>, SelectedItems<Owned>, RefreshResult<Owned>, OperationResult<Owned>,
                  TransactionResult<Owned>, KeyspaceSnapshot, ListedSnapshot, KeyspaceSnapshots,
-                 Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupRecord,
-                 BackupRecords, Member, Members, Store, Group, Lock, Range, ZoneHealth,
-                 HealthProblem, Health>;
+                 Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupGap,
+                 BackupRecord, BackupRecords, Member, Members, Store, Group, Lock, Range,
+                 ZoneHealth, HealthProblem, Health, Fence, Fences>;
 
 }  // namespace multiraft::responses

@@ -22,6 +22,17 @@ struct SavedGroup {
   }
 };
 
+struct BackupGap {
+  static constexpr std::string_view kSchema = "BackupGap";
+  std::string from{};
+  std::string until{};
+
+  static void fields(auto& io, auto& self) {
+    io(kTime, "from", self.from, "The last restore point before the gap");
+    io(kTime, "until", self.until, "The first restore point after it");
+  }
+};
+
 struct BackupRecord {
   static constexpr std::string_view kSchema = "BackupRecord";
   std::string name{};
@@ -54,6 +65,21 @@ struct BackupRecord {
   std::optional<std::string> verified_at{};
   std::optional<std::string> verify_error{};
   std::optional<std::string> history_lost_at{};
+  std::optional<std::string> cluster_epoch{};
+  std::optional<std::string> cluster_epoch_parent{};
+  std::optional<std::string> cluster_epoch_began_at{};
+  std::optional<bool> epoch_of_restore{};
+  std::optional<uint64_t> access_digest{};
+  std::optional<std::string> epoch{};
+  std::optional<std::string> head{};
+  std::optional<std::vector<BackupGap>> gaps{};
+  std::optional<uint64_t> gap_count{};
+  std::optional<uint64_t> verify_max_age{};
+  std::optional<std::string> scrubbed_at{};
+  std::optional<uint64_t> point_requests{};
+  std::optional<uint64_t> point_requests_served{};
+  std::optional<std::string> served_point{};
+  std::optional<std::string> last_point_error{};
 
   static void fields(auto& io, auto& self) {
     io(kText, "name", self.name);
@@ -95,6 +121,26 @@ struct BackupRecord {
     io(kText, "verify_error", self.verify_error, "Absent if the last verification has passed");
     io(kTime, "history_lost_at", self.history_lost_at,
        "When restore points disappeared that were to be kept");
+    io(kText, "cluster_epoch", self.cluster_epoch,
+       "The cluster's present epoch. This and the following fields need cluster version 7");
+    io(kText, "cluster_epoch_parent", self.cluster_epoch_parent, "The epoch before that one");
+    io(kTime, "cluster_epoch_began_at", self.cluster_epoch_began_at, "Absent for the first epoch");
+    io(kFlag, "epoch_of_restore", self.epoch_of_restore, "A restore has begun the present epoch");
+    io(kDigits, "access_digest", self.access_digest,
+       "Changes with the cluster's users, tokens, revocations and rules");
+    io(kText, "epoch", self.epoch, "The epoch that the agent has saved last");
+    io(kText, "head", self.head, "What the agent has announced that it will write");
+    io(kObject, "gaps", self.gaps, "The 32 newest periods without restore points, oldest first");
+    io(kCount, "gap_count", self.gap_count, "Of all such periods");
+    io(kCount, "verify_max_age", self.verify_max_age, "In seconds");
+    io(kTime, "scrubbed_at", self.scrubbed_at,
+       "When the agent's last complete verification of all files began");
+    io(kCount, "point_requests", self.point_requests, "How often a restore point was requested");
+    io(kCount, "point_requests_served", self.point_requests_served,
+       "How many of these requests have been met");
+    io(kTime, "served_point", self.served_point, "The restore point that has met them");
+    io(kText, "last_point_error", self.last_point_error,
+       "Why an agent that was stopping has not saved its last restore point");
   }
 };
 

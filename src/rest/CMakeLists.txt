@@ -14,7 +14,7 @@ mr_module(rest
           access/user_handler.cc access/confirmation.cc
           access/revocation_handler.cc
           history/feed_handlers.cc history/requests.cc history/snapshot_handlers.cc
-          backup_record_handlers.cc bundle_handler.cc
+          backup_record_handlers.cc bundle_handler.cc fence_handlers.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
   PRIVATE_DEPS mr_responses mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
 foreach(name answers fields operations requests)

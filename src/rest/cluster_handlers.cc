@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/backup_json.h"
 #include "api/text.h"
 #include "base/coverage.h"
 #include "http/uri.h"
@@ -172,6 +173,14 @@ void show_group(Call& call) {
 
 void show_cluster(Call& call) {
   call.context.service.cluster_info(answer_with<on_cluster>(std::move(call.exchange)));
+}
+
+void begin_epoch(Call& call) {
+  registry::BeginEpoch request{.previous = {},
+                               .id = static_cast<uint32_t>(call.context.env.random_u64())};
+  std::string wrong = api::parse_epoch_request(call.body, request);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  start_change(call, std::move(request), then_no_content);
 }
 
 /// The token is the id at which the next page begins, so it works on every node, at any time.

@@ -94,6 +94,14 @@ void read_feed(Call& call);
 void acknowledge_feed(Call& call);
 void restart_feed(Call& call);
 
+// -- Write fences (fence_handlers.cc).
+void list_fences(Call& call);
+void show_fence(Call& call);
+void create_fence(Call& call);
+void change_fence(Call& call);
+void lift_fence(Call& call);
+void write_behind_fence(Call& call);
+
 // -- Ranges (range_info_handlers.cc).
 void list_ranges(Call& call);
 void show_range(Call& call);
@@ -109,6 +117,7 @@ void show_members(Call& call);
 void show_v1_members(Call& call);
 void show_group(Call& call);
 void show_cluster(Call& call);
+void begin_epoch(Call& call);
 void list_groups(Call& call);
 void list_nodes(Call& call);
 void show_openapi(Call& call);

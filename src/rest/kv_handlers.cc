@@ -28,6 +28,7 @@ void on_read(http::Exchange& exchange, const service::ReadAnswer& answer) {
   response.content_type = kTextType;
   // Browsers must not interpret a value as a page.
   response.headers.append("X-Content-Type-Options: nosniff\r\n");
+  response.headers.append("Cache-Control: no-transform\r\n");
   response.value = *answer.value;
   response.charge = answer.charge;
   response.tail = "\n";
@@ -67,6 +68,7 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
     case kv::ResultCode::kFenced:
     case kv::ResultCode::kEnded:
     case kv::ResultCode::kRestoring:
+    case kv::ResultCode::kWriteFenced:
     case kv::ResultCode::kForgotten:  // The router turns these two into errors.
     case kv::ResultCode::kResponseDropped:
       break;

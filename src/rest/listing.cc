@@ -17,6 +17,16 @@ namespace json = boost::json;
 
 std::string text_of(const json::value& value) { return json::serialize(value) + "\n"; }
 
+json::object epoch_json(const registry::Epoch& epoch) {
+  json::object out{
+      {"id", epoch.text()}, {"parent", nullptr}, {"cause", "first"}, {"began_at", nullptr}};
+  if (epoch.cause == registry::EpochCause::kFirst) return out;
+  out["parent"] = epoch.parent;
+  out["cause"] = epoch.cause == registry::EpochCause::kCopy ? "copy" : "restore";
+  out["began_at"] = api::time_text(epoch.began_ms);
+  return out;
+}
+
 json::value number_or_null(const std::optional<uint64_t>& number) {
   return number ? json::value(*number) : json::value(nullptr);
 }
@@ -184,6 +194,7 @@ std::string cluster_text(const service::ClusterInfo& cluster, std::string_view s
   out["ranges"] = cluster.ranges;
   out["security"] = std::string(security);
   out["registry_leader"] = node_or_null(cluster.registry_leader);
+  if (cluster.epoch) out["epoch"] = epoch_json(*cluster.epoch);
   return text_of(out);
 }
 

@@ -61,7 +61,7 @@ void stream_backup(http::Exchange& exchange, const backup::StreamHeader& header,
   http::Response& response = exchange.response;
   response.content_type = "application/octet-stream";
   response.add_header("Multiraft-Index", header.index.value);
-  response.headers.append("Cache-Control: no-store\r\n");
+  response.headers.append("Cache-Control: no-store, no-transform\r\n");
   response.stream = std::make_unique<BackupStream<Source>>(header, std::move(source));
   exchange.finish();
 }

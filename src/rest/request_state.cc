@@ -49,6 +49,15 @@ void log_failure(const http::Exchange& exchange, const RequestState& state,
   state.failures->warn("request failed", std::move(fields));
 }
 
+void fill_charged(http::Exchange& exchange, std::string_view type, WriteText write,
+                  bool only_read) {
+  std::optional<http::BodyPiece> text = make_charged_text(exchange.budget(), write);
+  if (!text) return fill_no_room(exchange, only_read);
+  fill_text(exchange, type, {});
+  exchange.response.value = std::move(text->bytes);
+  exchange.response.charge = std::move(text->charge);
+}
+
 }  // namespace
 
 Caller RequestState::caller() const {
@@ -142,16 +151,17 @@ void fill_text(http::Exchange& exchange, std::string_view type, std::string text
 }
 
 void fill_charged_text(http::Exchange& exchange, std::string_view type, std::string_view text) {
-  fill_charged_json(exchange, [text](TextWriter& out) { out.append_text(text); });
-  if (exchange.response.status == 200) exchange.response.content_type = type;
+  fill_charged(
+      exchange, type, [text](TextWriter& out) { out.append_text(text); }, false);
 }
 
 void fill_charged_json(http::Exchange& exchange, WriteText write, bool only_read) {
-  std::optional<http::BodyPiece> text = make_charged_text(exchange.budget(), write);
-  if (!text) return fill_no_room(exchange, only_read);
-  fill_text(exchange, kJsonType, {});
-  exchange.response.value = std::move(text->bytes);
-  exchange.response.charge = std::move(text->charge);
+  fill_charged(exchange, kJsonType, write, only_read);
+  // These documents contain values, which a proxy must not compress or otherwise change.
+  std::string& headers = exchange.response.headers;
+  if (!exchange.is_bundled() && headers.find("Cache-Control:") == std::string::npos) {
+    headers.append("Cache-Control: no-transform\r\n");
+  }
 }
 
 void fill_no_room(http::Exchange& exchange, bool only_read) {

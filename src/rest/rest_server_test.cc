@@ -70,6 +70,7 @@ TEST_P(RestServerTest, KeyValue_PutGetDelete_AsInTheOriginal) {
     EXPECT_EQ(get.body, std::string(method) + "\n");
     EXPECT_EQ(get.header("content-type"), "text/plain; charset=utf-8");
     EXPECT_EQ(get.header("x-content-type-options"), "nosniff");
+    EXPECT_EQ(get.header("cache-control"), "no-transform");
   }
   EXPECT_EQ(s_.request("DELETE", "/1/k").status, 204);
   problem_of(s_.request("GET", "/1/k"), 404, "no_such_key");

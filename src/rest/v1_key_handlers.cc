@@ -185,7 +185,8 @@ void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer) {
   response.add_header("ETag", etag);
   // No cache or browser sees the headers of a response in a bundle.
   const bool is_visible = !exchange.is_bundled();
-  if (is_visible) response.headers.append("Cache-Control: no-cache\r\nVary: Accept\r\n");
+  if (is_visible)
+    response.headers.append("Cache-Control: no-cache, no-transform\r\nVary: Accept\r\n");
   if (answer.expires_at) response.add_header("Multiraft-Expires-In", answer.expires_in_s);
   if (!state.if_none_match.empty() && lists_etag(state.if_none_match, etag, /*weak=*/true)) {
     response.status = 304;

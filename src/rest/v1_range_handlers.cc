@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/transaction_body.h"
+#include "keyspace/fences.h"
 #include "rest/handlers.h"
 #include "rest/history/requests.h"
 #include "rest/key_bounds.h"
@@ -26,7 +27,11 @@ std::string take_scan(const api::Query& parameters,
   if (wrong.empty()) wrong = parameters.take_number("limit", 1, kPageMax, limit);
   if (wrong.empty()) wrong = parameters.take_flag("keys_only", query.keys_only);
   if (wrong.empty()) wrong = parameters.take_flag("count_only", query.count_only);
+  if (wrong.empty()) wrong = parameters.take_number("fence", 1, UINT64_MAX, query.fence_token);
   if (!wrong.empty()) return wrong;
+  if (snapshot && query.fence_token != 0) {
+    return "leave out \"fence\": a write fence does not close the snapshots that were taken before";
+  }
   if (const std::string* order = parameters.find("order")) {
     if (*order != "asc" && *order != "desc") return "\"order\" must be asc or desc";
     query.reverse = *order == "desc";
@@ -91,6 +96,9 @@ void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOpti
     };
   }
   keyspace::Router& router = call.context.router;
+  if (query.fence_token != 0) {
+    return router.fences().scan(call.caller, std::move(query), options, std::move(done));
+  }
   if (!snapshot) return router.scan(call.caller, std::move(query), options, std::move(done));
   router.snapshots().scan(call.caller, *snapshot, std::move(query), std::move(done));
 }

@@ -1,7 +1,6 @@
 #pragma once
 // Turns the events of a node into log lines and exit statuses.
 
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -20,10 +19,9 @@ ExitStatus status_of_fatal(StatusCode code);
 /// Thread-safe. on_fatal() ends the process at once; other failures ask for an orderly stop.
 class NodeReporter final : public node::NodeListener {
  public:
-  NodeReporter(env::Clock& clock, ShutdownRequest& shutdown_request, std::function<void()> ready)
-      : clock_(clock), shutdown_request_(shutdown_request), ready_(std::move(ready)) {}
+  NodeReporter(env::Clock& clock, ShutdownRequest& shutdown_request)
+      : clock_(clock), shutdown_request_(shutdown_request) {}
 
-  void on_ready() override { ready_(); }
   void on_removed() override;
   void on_replaced(const Status& status) override { stop_for("replaced", status); }
   void on_other_cluster(const Status& status) override {
@@ -46,7 +44,6 @@ class NodeReporter final : public node::NodeListener {
 
   env::Clock& clock_;
   ShutdownRequest& shutdown_request_;
-  const std::function<void()> ready_;
   Mutex down_mutex_;
   std::map<NodeId, env::MonotonicTime> reported_down_ MR_GUARDED_BY(down_mutex_);
 };

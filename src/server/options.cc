@@ -50,8 +50,8 @@ ABSL_FLAG(std::string, restore, "",
           "create a new cluster in an empty state directory, and restore this backup into it");
 ABSL_FLAG(uint64_t, restored_at, 0,
           "after the state directories were replaced by copies: the current time in seconds since "
-          "1970, the same on all nodes. It raises all revisions once, so that no ETag or watch "
-          "position is issued again (docs/operate/backup.md)");
+          "1970, the same on all nodes. It begins an epoch and raises all revisions once, so that "
+          "no ETag or watch position is issued again (docs/operate/backup.md)");
 ABSL_FLAG(bool, force_new_registry, false,
           "only when most voters of group 0 are permanently lost: create group 0 again on this "
           "node alone. Use it once, on the survivor with the longest log of group 0 "

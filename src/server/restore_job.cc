@@ -1,5 +1,6 @@
 #include "server/restore_job.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "backup/restore.h"
@@ -43,10 +44,16 @@ Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
                 ". For an encrypted backup, start without -restore, then run multiraftctl backup "
                 "restore --key-file"};
   }
-  const Status status =
-      source ? backup::check_source(env, **source, on_progress).status() : source.status();
-  if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};
-  if (!(*source)->archive().is_partial()) return Status::ok();
+  if (!source) return {StatusCode::kConflict, "-restore: " + source.status().message()};
+  const auto summaries = backup::check_source(env, **source, on_progress);
+  if (!summaries) return {StatusCode::kConflict, "-restore: " + summaries.status().message()};
+  const auto is_whole = [](const backup::StateSummary& file) {
+    const auto& store = file.header.store;
+    return !store || (!store->restoring && store->settings.port != 0);
+  };
+  if (!(*source)->archive().is_partial() && std::ranges::all_of(*summaries, is_whole)) {
+    return Status::ok();
+  }
   return {StatusCode::kConflict, "-restore: " + directory +
                                      " is a partial backup. Start without -restore, then run "
                                      "multiraftctl backup restore --partial"};
@@ -94,8 +101,8 @@ void RestoreJob::run() {
   if (!source) return options_.on_end(source.status());
   backup::Restorer::Options restore;
   restore.source = source->get();
-  // A part of it may be here from before a restart: nobody else has written anything yet.
   restore.goes_on = true;
+  restore.is_target_new = true;
   restore.is_checked = true;
   restore.progress = options_.on_progress;
   restore.warn = options_.on_warning;

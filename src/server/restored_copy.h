@@ -1,6 +1,6 @@
 #pragma once
 // Makes -restored_at act once. The file `restored_at` of the state directory has the time that the
-// flag has given, and says whether the revisions were raised (upkeep/revision_raiser.h). It is
+// flag has given, and says whether the node has acted on it (node/epoch_keeper.h). It is
 // written before the node starts, so an interrupted start continues even without the flag.
 
 #include <cstdint>

@@ -31,7 +31,6 @@
 #include "server/security_plan.h"
 #include "server/store_ports.h"
 #include "state_dir/repair.h"
-#include "upkeep/revision_raiser.h"
 
 namespace multiraft::server {
 namespace {
@@ -49,7 +48,7 @@ class ServerImpl final : public Server {
         env_(env),
         shutdown_request_(shutdown_request),
         pause_(std::move(pause)),
-        reporter_(env.clock(), shutdown_request, [this] { on_ready(); }),
+        reporter_(env.clock(), shutdown_request),
         kv_node_(*raft_env_, reporter_, kv_node_options()) {}
   ~ServerImpl() override { stop(); }
 
@@ -74,11 +73,10 @@ class ServerImpl final : public Server {
   Status start_rest();
   Status prepare_restore();
   Status prepare_restored_copy();
-  void raise_revisions();
   void end_restored_copy();
   void be_ready();
   std::string metrics(const host::HostStats& stats);
-  void on_ready();
+  void on_open();
 
   const ServerOptions options_;
   env::Environment& env_;
@@ -89,7 +87,6 @@ class ServerImpl final : public Server {
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1, memory_.memtable_bytes());
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();
-  std::atomic<bool> has_registry_{false};
   std::atomic<bool> caught_up_{false};  ///< With the registry, and with a backup to restore.
   const std::unique_ptr<security::NodeSecurity> security_ =
       security::NodeSecurity::create(env_, security_options(options_, descriptors_max_));
@@ -105,7 +102,6 @@ class ServerImpl final : public Server {
   std::unique_ptr<rest::RestServer> rest_;
   std::unique_ptr<RestoreJob> restore_;
   uint64_t restored_at_s_ = 0;  ///< Of the restore of a copy, unless its revisions are raised.
-  std::unique_ptr<upkeep::RevisionRaiser> raiser_;
   size_t http_connections_max_ = 0;
   uint64_t disk_total_bytes_ = 0;
   bool stopped_ = false;
@@ -123,7 +119,6 @@ Status ServerImpl::start() {
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
   if (!options_.etcd.empty()) open_store_ports();
   MR_RETURN_IF_ERROR(start_node());
-  if (restored_at_s_ != 0) raise_revisions();
   MR_RETURN_IF_ERROR(start_rest());
   memory_meter_.start(*rest_, is_secure());
   return Status::ok();
@@ -186,6 +181,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.stores.bytes_max = memory_.bytes(Budget::kStoreWatchers);
   options.stores.response_bytes_max = memory_.bytes(Budget::kStoreResponses);
   store_ports_.connect(options.stores);
+  options.on_open = [this] { on_open(); };
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
@@ -296,49 +292,20 @@ Status ServerImpl::prepare_restored_copy() {
                           node_.facts().boot_count == 1);
   if (!unfinished) return unfinished.status();
   restored_at_s_ = *unfinished;
-  if (restored_at_s_ != 0) {
-    kv_node_.set_expects_restore(true);
-    log_event(Severity::kWarn, "raising revisions after the restore of a copy",
-              {{"restored_at", std::to_string(restored_at_s_)}});
-  } else if (options_.restored_at_s != 0) {
+  if (restored_at_s_ == 0 && options_.restored_at_s != 0) {
     log_event(Severity::kWarn, "-restored_at is ignored: it has taken effect, or the node is new",
               {{"advice", "remove it; the next restore of a copy needs a new time"}});
   }
   return Status::ok();
 }
 
-void ServerImpl::raise_revisions() {
-  constexpr int64_t kWarningIntervalNs = 10 * env::kSecond;
-  upkeep::RevisionRaiser::Options options;
-  options.restored_ms = restored_at_s_ * 1'000;
-  options.may_begin = [this] { return has_registry_.load(); };
-  options.on_waiting = [this, next = env_.clock().now() + kWarningIntervalNs](
-                           size_t groups, GroupId last, const Status& why) mutable {
-    if (env_.clock().now() < next) return;
-    next = env_.clock().now() + kWarningIntervalNs;
-    log_event(Severity::kWarn, "revisions are not raised yet",
-              {{"groups", std::to_string(groups)},
-               {"group", to_string(last)},
-               {"reason", why.message()},
-               {"advice", "start all restored nodes"}});
-  };
-  options.on_done = [this] {
-    node_.host().pool().post(env::BlockingPool::Lane::kBulk, [this] { end_restored_copy(); });
-  };
-  raiser_ =
-      std::make_unique<upkeep::RevisionRaiser>(node_.host(), env_.clock(), std::move(options));
-}
-
 void ServerImpl::end_restored_copy() {
-  // Without the file, the next start only raises the revisions once more.
+  // If this fails, the next start finds in the node's epoch file that nothing is left to do.
   const Status saved = RestoredCopy::finish(env_.file_system(), options_.state_dir, restored_at_s_);
   if (!saved) {
     log_event(Severity::kWarn, "the end of the restore is not recorded",
               {{"reason", saved.message()}});
   }
-  log_event(Severity::kInfo, "revisions raised", {});
-  kv_node_.set_expects_restore(false);
-  caught_up_.store(true);
 }
 
 void ServerImpl::open_store_ports() {
@@ -380,7 +347,7 @@ Status ServerImpl::start_node() {
     report.full_stores = kv_node_.stores().full();
     report.port_problems = store_ports_.problems();
   };
-  return kv_node_.start(std::move(options), std::move(kv_));
+  return kv_node_.start(std::move(options), std::move(kv_), restored_at_s_);
 }
 
 Status ServerImpl::start_rest() {
@@ -429,10 +396,11 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
          security_->metrics() + store_ports_.metrics();
 }
 
-void ServerImpl::on_ready() {
-  has_registry_ = true;
+void ServerImpl::on_open() {
+  if (restored_at_s_ != 0) {
+    node_.host().pool().post(env::BlockingPool::Lane::kBulk, [this] { end_restored_copy(); });
+  }
   // Stay unready until the restore ends, or clients would read partial data.
-  if (restored_at_s_ != 0) return;
   restore_ ? restore_->start() : caught_up_.store(true);
 }
 
@@ -447,7 +415,6 @@ void ServerImpl::be_ready() {
 void ServerImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
-  raiser_.reset();
   // The calls of stores finish first, because a draining node refuses the writes that they queue.
   store_ports_.drain();
   // Then transfer leaderships, so that clients find new leaders while this node still answers.

@@ -71,7 +71,8 @@ using Change =
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, RevokeKey, ReinstateKey,
                  registry::UpdateRestore, registry::PutFeed, registry::DeleteFeed,
                  registry::FeedPinned, registry::SetFeedConsumer, registry::ReportBackup,
-                 registry::DeleteBackup, registry::NoteBackupEvent>;
+                 registry::DeleteBackup, registry::NoteBackupEvent, registry::BeginEpoch,
+                 registry::UpdateFence, registry::NoteFirstWrite>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;
@@ -94,6 +95,13 @@ struct FeedList {
   std::vector<FeedHealth> health = {};  ///< One for each feed. It lags by a few seconds.
   bool is_current = true;  ///< False if the registry could not be read, so feeds may be missing.
 };
+
+struct FenceList {
+  registry::FenceTable table;
+  std::string epoch;  ///< That of the cluster, for clients that may not read its status.
+};
+/// Set below Feature::kWriteFences.
+std::optional<Error> fences_upgrade_error(uint32_t cluster_version);
 
 struct SnapshotAnswer {
   LogIndex index;  ///< The state here is durable up to this index; the log begins after it.
@@ -163,6 +171,9 @@ class Administration {
   /// The records of backups, by name. Followers decide by them which one is active, so this fails
   /// unless the read is linearizable. kUnsupported below Feature::kBackups.
   virtual void list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) = 0;
+
+  /// The write fences, by a linearizable read. Fails with fences_upgrade_error().
+  virtual void list_fences(Callback<void(Reply<FenceList>)> done) = 0;
 
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;

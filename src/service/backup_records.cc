@@ -10,6 +10,7 @@
 #include "service/health/backup_health.h"
 #include "service/node_administration.h"
 #include "service/node_service.h"
+#include "service/restore_gate.h"
 
 namespace multiraft::service {
 namespace {
@@ -37,6 +38,14 @@ Refusal fit_backup_change(Change& change, const registry::RegistryView& view) {
   const auto* user = std::get_if<PutUser>(&change);
   if (user ? !auth::has_backup_role(user->grants) : !is_about_backups(change)) return std::nullopt;
   if (Refusal refused = backups_upgrade_error(view)) return refused;
+  if (has_feature(view.cluster_version(), Feature::kBackupChecks)) return std::nullopt;
+  if (auto* report = std::get_if<registry::ReportBackup>(&change)) report->checks.reset();
+  if (const auto* event = std::get_if<registry::NoteBackupEvent>(&change);
+      event && event->type == registry::NoteBackupEvent::Type::kPointRequested) {
+    return Error{StatusCode::kUnsupported, "requests for a restore point need cluster version " +
+                                               std::to_string(version_of(Feature::kBackupChecks)) +
+                                               MR_UPGRADE_ADVICE};
+  }
   if (has_feature(view.cluster_version(), Feature::kBackupDetails)) return std::nullopt;
   // A follower must still be able to report its newest restore point.
   if (auto* report = std::get_if<registry::ReportBackup>(&change); report && report->progress) {
@@ -50,6 +59,8 @@ Refusal fit_backup_change(Change& change, const registry::RegistryView& view) {
 }
 
 void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) {
+  // An agent must not take a copy for its original before the copy has its epoch.
+  if (context_.expects_restore) return done({restoring_error(context_)});
   read_registry([this, done = std::move(done)](const Status& read) mutable {
     if (!read) {
       return done({Error{StatusCode::kUnavailable,
@@ -57,11 +68,7 @@ void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHeal
     }
     const auto view = context_.controller->view();
     if (Refusal refused = backups_upgrade_error(*view)) return done({*refused});
-    std::vector<BackupHealth> backups = assess_backups(*view->backups(), unix_ms());
-    for (BackupHealth& backup : backups) {
-      backup.is_detailed = has_feature(view->cluster_version(), Feature::kBackupDetails);
-    }
-    done({std::move(backups)});
+    done({describe_backups(*view, unix_ms())});
   });
 }
 

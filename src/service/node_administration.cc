@@ -14,6 +14,7 @@
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/requester.h"
+#include "service/restore_gate.h"
 #include "service/store_roles.h"
 
 namespace multiraft::service {
@@ -43,7 +44,9 @@ bool is_one_of(const Change& change) {
 
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Caller& caller, const Change& change) {
-  if (is_about_backups(change)) return auth::Role::kBackup;
+  // A backup agent is the first to learn that its cluster was rewound.
+  if (is_about_backups(change) || is_one_of<registry::BeginEpoch>(change))
+    return auth::Role::kBackup;
   if (const auto* feed = std::get_if<registry::PutFeed>(&change)) {
     return role_for_feed(caller, feed->name, auth::Role::kOperator);
   }
@@ -63,6 +66,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   if (is_one_of<DeleteFeed, registry::FeedPinned, SetFeedConsumer>(change)) return "no_such_feed";
+  if (is_one_of<registry::UpdateFence>(change)) return "no_such_fence";
   if (is_about_backups(change)) return "no_such_backup";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }
@@ -122,6 +126,8 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   const auth::Role role = role_for(caller, change);
   if (Refusal refused = authorize(caller, role)) return done({*refused});
+  if (context_.expects_restore && is_about_backups(change))
+    return done({restoring_error(context_)});
   if (Refusal no = fit_backup_change(change, *context_.controller->view())) return done({*no});
   ChangeOptions options = given;
   options.requester = requester_of(caller, role);
@@ -167,7 +173,8 @@ void NodeAdministration::change_authorized(const Caller& caller, Change change,
     }
     done({answer_of(std::move(result))});
   };
-  if (is_one_of<ChangeStore, registry::UpdateRestore, registry::DeleteBackup>(change)) {
+  if (is_one_of<ChangeStore, registry::UpdateRestore, registry::DeleteBackup, registry::BeginEpoch,
+                registry::UpdateFence>(change)) {
     // The caller relies on the new record, which the registry here may not have yet.
     answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
       refresh_registry([then = std::move(then), result = std::move(result)]() mutable {

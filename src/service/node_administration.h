@@ -25,6 +25,7 @@ class NodeAdministration final : public Administration {
   std::shared_ptr<const registry::FeedTable> known_feeds() const override;
   void list_feeds(Callback<void(FeedList)> done) override;
   void list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) override;
+  void list_fences(Callback<void(Reply<FenceList>)> done) override;
   void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) override;
   void force_placement(const Caller& caller, Callback<void(Reply<PlacementStatus>)> done) override;
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override;

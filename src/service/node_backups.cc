@@ -8,6 +8,7 @@
 #include "kv/txn/txn_table.h"
 #include "registry/machine.h"
 #include "service/authorization.h"
+#include "service/fence_gate.h"
 #include "service/node_administration.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -40,6 +41,7 @@ Result<std::unique_ptr<SnapshotReader>> state_for_backup(GroupId group, uint64_t
   Result<std::unique_ptr<SnapshotReader>> state = permit.state_machine->snapshot();
   const auto keys = kv::reader_of(*permit.state_machine);
   if (!state || (!is_range_group(group) && keys->descriptor().restore.empty())) return state;
+  MR_RETURN_IF_ERROR(kv::fenced_status(keys->descriptor().fences.blocking_read({}, {})));
   return kv::without_transactions(std::move(*state));
 }
 
@@ -131,6 +133,9 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
                    store = std::move(store), done = std::move(done), reader = std::move(reader),
                    term = permit.term, leader = permit.leader]() mutable {
       if (kv::is_pin_missing(reader.status())) return done({snapshot_expired()});
+      if (const uint64_t fence = kv::fence_of(reader.status())) {
+        return refuse_at_fence(context_, executor_, group, fence, std::move(done));
+      }
       if (!reader) {
         return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
       }

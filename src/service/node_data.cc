@@ -309,6 +309,8 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.tier = tier;
     request.ends_at_lock = ends_at_lock;
     request.snapshot = snapshot;
+    request.heeds_fences = true;
+    request.fence_token = query.fence_token;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
     if (adds.has_met_one() && !is_settled(reader, awaited->first, *page, tier)) {

@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
+#include "service/fence_gate.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
@@ -75,6 +76,9 @@ void NodeService::answer(GroupId group, const Position& position, Result<T> valu
   if (value) return reply_on(executor_, std::move(done), {std::move(*value), position});
   if (value.status().code() == StatusCode::kConflict) {
     return refuse_moved(group, position, std::move(done));
+  }
+  if (const uint64_t fence = kv::fence_of(value.status())) {
+    return refuse_at_fence(context_, executor_, group, fence, std::move(done));
   }
   if (kv::is_pin_missing(value.status())) {
     return reply_on(executor_, std::move(done), {snapshot_expired(), position});

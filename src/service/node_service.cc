@@ -310,6 +310,7 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
         info.version = context_.program_version;
         info.versions = kSupportedVersions;
         info.cluster_version = view->cluster_version();
+        if (has_feature(info.cluster_version, Feature::kEpochs)) info.epoch = view->epoch();
         info.nodes = view->nodes().size();
         info.ranges = view->ranges().size();
         info.groups = view->group_count() - info.ranges - (view->empty() ? 0 : 1);

@@ -108,6 +108,7 @@ class NodeService final : public Service, RangeHistory, PartReader {
   NodeId node() const override { return context_.node; }
   ClusterId cluster() const override;
   std::string history_of(GroupId group) const override;
+  void refresh_history(Callback<void(Reply<Done>)> done) override;
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
   RangeHistory* range_history() override { return context_.holds ? this : nullptr; }
@@ -164,6 +165,12 @@ class NodeService final : public Service, RangeHistory, PartReader {
   void propose(const Account& account, GroupId group, SharedBytes command, WriteDone done);
   void read_key(Account account, GroupId group, std::string key, const ReadOptions& options,
                 Callback<void(Reply<ReadAnswer>)> done);
+  /// For a command of a write fence other than the holder's writes.
+  void change_fence(const Account& account, GroupId range, SharedBytes command, WriteDone done);
+  /// For the holder's writes. If a disk or the range is full, the returned callback proposes them
+  /// again on the condition that they need no space.
+  WriteDone retrying_without_growth(const Account& account, GroupId range, SharedBytes command,
+                                    WriteDone done);
   void answer_write(GroupId group, host::WriteResult result, WriteDone done);
 
   // -- Reads that wait at the leader.

@@ -38,15 +38,32 @@ std::string NodeService::history_of(GroupId group) const {
   const ClusterId id = cluster();
   if (!id) return {};
   ReplicaId founder;
+  const auto view = context_.controller->view();
   if (!is_range_group(group)) {
-    const auto view = context_.controller->view();
     const registry::GroupRecord* const record = view->group(group);
     if (record == nullptr) return {};
     if (!record->founders.empty()) founder = record->founders.front();
   }
   std::array<char, 16> digits{};
-  const uint64_t name = kv::crc64(encode_fields(id, founder));
+  uint64_t name = kv::crc64(encode_fields(id, founder));
+  // The first epoch keeps the name that positions had before there were epochs.
+  if (const registry::Epoch& epoch = view->epoch(); epoch.number > 1) {
+    name = kv::crc64(epoch.text(), name);
+  }
   return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), name, 16).ptr};
+}
+
+void NodeService::refresh_history(Callback<void(Reply<Done>)> done) {
+  auto reply = [done = std::move(done)](bool is_current) mutable {
+    if (is_current) return done({Done{}});
+    done({Error{StatusCode::kUnavailable,
+                "this node cannot read the registry (group 0), so it cannot tell whether the "
+                "position belongs to this cluster: try again, or ask another node"}});
+  };
+  if (context_.registry_silence_ns() > 0) return reply(false);
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [then = env::posted_to(executor_, std::move(reply))](
+                          const host::ReadPermit& permit) mutable { then(permit.status.is_ok()); });
 }
 
 void NodeService::watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,

@@ -9,10 +9,12 @@
 #include "base/range_groups.h"
 #include "base/upgrade_advice.h"
 #include "kv/command.h"
+#include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 #include "service/admitted_write.h"
 #include "service/authorization.h"
+#include "service/fence_gate.h"
 #include "service/node_reading.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
@@ -111,17 +113,30 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     }
   }
   if (has_router_stamp) command = with_retention(context_, group, std::move(command));
-  if (kv::is_load(command.view())) {
-    command = stamped_load(*context_.controller->view(), group, std::move(command));
-  }
   if (kv::adds_pin(command.view()) &&
       has_feature(context_.controller->view()->cluster_version(), Feature::kSavingLimits)) {
     if (auto pin = kv::decode_pin_command(command.view())) {
       command = kv::with_saving_limit(std::move(*pin));
     }
   }
+  if (kv::is_fence_command(command.view())) {
+    if (!kv::is_fence_write(command.view())) {
+      return change_fence(caller.account, group, std::move(command), std::move(done));
+    }
+    done = retrying_without_growth(caller.account, group, command, std::move(done));
+  }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
     return done({range_too_large(group)});
+  }
+  if (kv::is_load(command.view())) {
+    auto load = [this, account = caller.account, group, piece = std::move(command),
+                 done = std::move(done)]() mutable {
+      propose(account, group, stamped_load(*context_.controller->view(), group, std::move(piece)),
+              std::move(done));
+    };
+    // The record of the restore decides about the ETags, and may not have arrived here yet.
+    if (context_.controller->has_unfinished_restore()) return load();
+    return context_.refresh_registry(executor_, std::move(load));
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
   if (step) done = naming_others_if_stopping(*this, context_, group, std::move(done));
@@ -149,7 +164,7 @@ void NodeService::propose(const Account& account, GroupId group, SharedBytes com
        done = std::move(done)](host::WriteResult result) mutable {
         // Most writes meet no lock, so they only go to the queue once they have.
         if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
-            !kv::step_kind(kept.view())) {
+            !kv::step_kind(kept.view()) && !kv::is_fence_command(kept.view())) {
           MR_COVERAGE("service: write meets a lock");
           return write_in_turn(payer, group, std::move(kept), std::move(done));
         }
@@ -170,6 +185,9 @@ void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDon
   if (!outcome) return done({to_error(outcome.status()), position});
   if (outcome->code == kv::ResultCode::kNotInRange) {
     return refuse_moved(group, position, std::move(done));
+  }
+  if (outcome->code == kv::ResultCode::kWriteFenced) {
+    return refuse_at_fence(context_, executor_, group, outcome->revision.value, std::move(done));
   }
   // Above the index where revisions go on from those of another log.
   const LogIndex revision(outcome->revision.value);

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <string>
 
+#include "base/cluster_version.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
+#include "kv/refill.h"
 #include "service/replies.h"
 
 namespace multiraft::service {
@@ -21,6 +23,16 @@ bool has_ended(const registry::RegistryView& view, kv::Revision run) {
     return restore.state != registry::RestoreState::kUnfinished && restore.first_run <= run.value &&
            run.value <= restore.run;
   });
+}
+
+/// Clients cannot write during a full restore, so this holds until its end. Earlier runs of the
+/// same restore have loaded the same values with the same ETags.
+bool may_keep_etags(const registry::RegistryView& view) {
+  const registry::RestoreRecord* const restore = view.unfinished_restore();
+  return view.is_unused() && restore != nullptr && restore->is_full() &&
+         std::ranges::all_of(view.restores(), [restore](const registry::RestoreRecord& each) {
+           return each.source == restore->source;
+         });
 }
 
 /// Calls `done` on any thread, with true if the restore of this run is certainly over.
@@ -76,7 +88,9 @@ bool is_command_restoring(const NodeServiceContext& context, GroupId group,
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
   // An empty registry cannot tell whether the group is a store, which takes no stamps.
   if (view.empty() || view.store(group) != nullptr) return command;
-  return kv::with_stamp(command, {});
+  const bool is_rising =
+      has_feature(view.cluster_version(), Feature::kRisingLoads) && !may_keep_etags(view);
+  return kv::with_stamp(command, {kv::WallTime(), is_rising ? kv::kRisingLoadBit : 0});
 }
 
 kv::RestoreMark restore_mark_of(GroupId group, const host::ReadPermit& permit) {

@@ -22,7 +22,8 @@ bool is_restoring(const NodeServiceContext& context);
 
 /// A backup brings no idempotency keys. The stamp makes the group refuse the retries of requests
 /// from before the restore, which would otherwise pass for new ones. It also makes the group
-/// keep existing keys and refuse late pieces (kv::Load).
+/// keep existing keys and refuse late pieces (kv::Load). It makes the load a rising one
+/// (kv/refill.h), except in a full restore into a cluster that has never issued an ETag.
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command);
 
 /// Fails during a full restore.

@@ -29,6 +29,7 @@
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "registry/epoch.h"
 #include "registry/store.h"
 #include "service/range_directory.h"
 #include "service/watch/watch.h"
@@ -65,6 +66,8 @@ inline constexpr std::string_view kForbidden = "forbidden";
 inline constexpr std::string_view kRangeTooLarge = "range_too_large";
 /// A restore of a backup has closed the keys until it ends. Nothing was applied.
 inline constexpr std::string_view kRestoring = "restoring";
+/// With kUnavailable: a write fence has closed the keys. Nothing was applied.
+inline constexpr std::string_view kFenced = "fenced";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
 /// With kUnavailable: the group has had no leader for as long as the caller lets a request wait for
@@ -149,7 +152,8 @@ struct ScanQuery {
   size_t items_max = 0;
   bool reverse = false;
   bool keys_only = false;
-  bool count_only = false;  ///< Return only ScanPage::count, for the whole range.
+  bool count_only = false;   ///< Return only ScanPage::count, for the whole range.
+  uint64_t fence_token = 0;  ///< The scan passes the write fence that has this token.
 };
 
 struct ScanAnswer {
@@ -241,6 +245,7 @@ struct ClusterInfo {
   uint64_t groups = 0;  ///< Explicit ones, without group 0.
   uint64_t ranges = 0;
   NodeId registry_leader;
+  std::optional<registry::Epoch> epoch = {};  ///< From Feature::kEpochs on.
 };
 
 /// One line of /readyz?verbose.
@@ -269,8 +274,11 @@ class Service {
   /// 0 until this node has founded or joined a cluster. It does not change afterwards.
   virtual ClusterId cluster() const { return {}; }
   /// Names the history to which the revisions of an explicit group or a range belong. All ranges of
-  /// a cluster have the same. Empty if this node does not know it.
+  /// a cluster have the same. It changes with the epoch. Empty if this node does not know it.
   virtual std::string history_of(GroupId) const { return {}; }
+  /// Brings history_of() up to date. Call it before refusing a position, which may come from a node
+  /// that knows more.
+  virtual void refresh_history(Callback<void(Reply<Done>)> done) { done({Done{}}); }
   /// The ranges of the sharded keyspace. Each range is a group: pass its number to the calls below.
   virtual const RangeDirectory& ranges() const = 0;
   /// The nodes with a replica of the group, by this node's copy of the registry, whether they are

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/crc32c.h"
 #include "env/unnamed_file.h"
-#include "storage/cipher.h"
 
 namespace multiraft::storage {
 namespace {
@@ -14,8 +14,8 @@ namespace {
 /// A node waits at least this long for a client to read.
 constexpr int64_t kSlowWriteNs = 10 * env::kSecond;
 constexpr uint64_t kSpaceCheckBytes = uint64_t{1} << 20;
-/// A frame of the temporary file is its size, its encrypted bytes and their tag.
-constexpr size_t kSpoolHeadBytes = sizeof(uint64_t);
+/// A frame of the temporary file is the size of its bytes, their checksum, and the bytes.
+constexpr size_t kSpoolHeadBytes = sizeof(uint64_t) + sizeof(uint32_t);
 
 Status damaged_spool() {
   return {StatusCode::kIoError, "a temporary file is damaged; set TMPDIR to another disk"};
@@ -34,8 +34,6 @@ Status read_exactly(env::File& file, uint64_t& offset, size_t size, std::string&
 Spool::Spool(env::Environment& env, Spooling& spooling, FileWriter& file)
     : env_(env), spooling_(spooling), file_(file) {}
 
-Spool::~Spool() = default;
-
 Status Spool::append(std::string_view bytes) {
   if (spooling_.is_storage_slow && obstacle_.is_ok()) {
     obstacle_ = collect(bytes);
@@ -48,24 +46,13 @@ Status Spool::append(std::string_view bytes) {
   return Status::ok();
 }
 
-Status Spool::begin_temporary() {
-  EncryptionKey key;
-  for (unsigned char& byte : key.bytes) byte = static_cast<unsigned char>(env_.random_u64());
-  // The key is used for one file, so the salt need not vary.
-  const std::string salt(FileCipher::kSaltBytes, '\0');
-  for (std::unique_ptr<FileCipher>* cipher : {&sealer_, &opener_}) {
-    auto derived = FileCipher::derive(key, salt);
-    if (!derived) return derived.status();
-    *cipher = std::move(*derived);
-  }
-  auto created = env::create_unnamed_file(env_, spooling_.temporary_directory);
-  if (created) temporary_ = std::move(*created);
-  return created.status();
-}
-
 Status Spool::collect(std::string_view bytes) {
   const std::string& directory = spooling_.temporary_directory;
-  if (!temporary_) MR_RETURN_IF_ERROR(begin_temporary());
+  if (!temporary_) {
+    auto created = env::create_unnamed_file(env_, directory);
+    if (!created) return created.status();
+    temporary_ = std::move(*created);
+  }
   if (collected_bytes_ >= next_space_check_bytes_) {
     next_space_check_bytes_ = collected_bytes_ + kSpaceCheckBytes;
     // A node may keep its state on the same disk.
@@ -75,12 +62,12 @@ Status Spool::collect(std::string_view bytes) {
     }
   }
   std::string head;
-  ByteWriter(head).u64(bytes.size());
-  std::string payload(bytes);
-  const std::string tag = sealer_->seal(head, payload, /*is_last=*/false);
-  const std::array<std::string_view, 3> frame = {head, payload, tag};
+  ByteWriter out(head);
+  out.u64(bytes.size());
+  out.u32(crc32c(bytes));
+  const std::array<std::string_view, 2> frame = {head, bytes};
   MR_RETURN_IF_ERROR(temporary_->write_at(collected_bytes_, frame));
-  collected_bytes_ += head.size() + payload.size() + tag.size();
+  collected_bytes_ += head.size() + bytes.size();
   return Status::ok();
 }
 
@@ -92,13 +79,11 @@ Status Spool::drain() {
   for (uint64_t offset = 0; offset < size;) {
     MR_RETURN_IF_ERROR(spooling_.check_running());
     MR_RETURN_IF_ERROR(read_exactly(*temporary, offset, kSpoolHeadBytes, head));
-    const auto payload_bytes = ByteReader(head).number<uint64_t>();
+    ByteReader in(head);
+    const uint64_t payload_bytes = in.u64();
     if (payload_bytes > size) return damaged_spool();
-    MR_RETURN_IF_ERROR(
-        read_exactly(*temporary, offset, payload_bytes + FileCipher::kTagBytes, payload));
-    std::string tag = payload.substr(payload_bytes);
-    payload.resize(payload_bytes);
-    if (!opener_->open(head, payload, /*is_last=*/false, std::move(tag))) return damaged_spool();
+    MR_RETURN_IF_ERROR(read_exactly(*temporary, offset, payload_bytes, payload));
+    if (crc32c(payload) != in.u32()) return damaged_spool();
     MR_RETURN_IF_ERROR(file_.append(payload));
   }
   return Status::ok();

@@ -14,8 +14,6 @@
 
 namespace multiraft::storage {
 
-class FileCipher;
-
 /// What the spools of one backup share. Any thread may use it.
 struct Spooling {
   std::string temporary_directory;
@@ -27,13 +25,12 @@ struct Spooling {
 
 /// Passes bytes to a file. Once the storage is known to be slow, it collects them in an unnamed
 /// temporary file instead, for as long as that is smaller than the free space. Without room, it
-/// passes them on directly again. The temporary file is encrypted with a key that exists only in
-/// memory. Blocks; one thread at a time. After an error it must be destroyed.
+/// passes them on directly again. Blocks; one thread at a time. After an error it must be
+/// destroyed.
 class Spool {
  public:
   /// All outlive it.
   Spool(env::Environment& env, Spooling& spooling, FileWriter& file);
-  ~Spool();
 
   Status append(std::string_view bytes);
   /// Passes on what was collected. Call it before the file is finished.
@@ -42,16 +39,12 @@ class Spool {
   const Status& obstacle() const { return obstacle_; }
 
  private:
-  Status begin_temporary();
   Status collect(std::string_view bytes);
 
   env::Environment& env_;
   Spooling& spooling_;
   FileWriter& file_;
   std::unique_ptr<env::File> temporary_;
-  // Each counts the frames of the temporary file for itself.
-  std::unique_ptr<FileCipher> sealer_;
-  std::unique_ptr<FileCipher> opener_;
   uint64_t collected_bytes_ = 0;
   uint64_t next_space_check_bytes_ = 0;
   Status obstacle_;

@@ -22,6 +22,8 @@ constexpr size_t kValueBytesAtOnce = limits::kApplyBytesPerCommit;
 constexpr size_t kGroupsAtOnce = 64;
 /// A group with a locked key stays due, and each visit reads past all such keys.
 constexpr int64_t kLockedRestNs = 100 * env::kMillisecond;
+/// Each visit reads past the expired keys in write fences too, but only past about this many.
+constexpr size_t kFencedKeysMax = 16'000;
 
 using Found = Callback<void(ExpirySweeper::Due)>;
 
@@ -33,19 +35,25 @@ kv::WallTime wall_time(const env::Clock& clock) {
 /// locks.
 ExpirySweeper::Due read_due(const kv::KvReader& reader, kv::WallTime now) {
   const kv::TxnTable* const locks = reader.transactions();
+  const kv::WriteFences fences = reader.descriptor().fences;
   for (size_t keys_max = kKeysAtOnce;; keys_max *= 2) {
     Result<std::vector<kv::ExpiredKey>> keys = reader.expired(now, keys_max);
     if (!keys) return {};
     ExpirySweeper::Due due;
     due.is_led = true;
+    size_t fenced_keys = 0;
     for (kv::ExpiredKey& key : *keys) {
-      if (locks != nullptr && !locks->empty() && locks->lock_of(key.key)) {
+      if (const uint64_t fence = fences.blocking_write(key.key)) {
+        due.fence = fence;
+        ++fenced_keys;
+      } else if (locks != nullptr && !locks->empty() && locks->lock_of(key.key)) {
         due.locked.push_back(std::move(key));
       } else if (due.free.size() < kKeysAtOnce) {
         due.free.push_back(std::move(key));
       }
     }
     if (keys->size() < keys_max || due.free.size() == kKeysAtOnce) return due;
+    if (fenced_keys >= kFencedKeysMax) return due;
   }
 }
 
@@ -82,13 +90,14 @@ void find_expired(host::NodeHost& host, const env::Clock& clock, NodeId node,
 }  // namespace
 
 ExpirySweeper::ExpirySweeper(NodeId node, host::NodeHost& host, kv::KvEngine& engine,
-                             const env::Clock& clock, WriteInTurn write_in_turn)
+                             const env::Clock& clock, WriteInTurn write_in_turn, OnFence on_fence)
     : node_(node),
       host_(host),
       engine_(engine),
       clock_(clock),
       executor_(host.executor(0)),
-      write_in_turn_(std::move(write_in_turn)) {
+      write_in_turn_(std::move(write_in_turn)),
+      on_fence_(std::move(on_fence)) {
   executor_.post(if_alive(*lifetime_, [this] { look(); }));
 }
 
@@ -154,7 +163,8 @@ void ExpirySweeper::sweep_next() {
 
 void ExpirySweeper::remove(GroupId group, const Due& due) {
   if (!due.is_led) return done(group, kIntervalNs);
-  const int64_t rest_ns = due.locked.empty() ? 0 : kLockedRestNs;
+  if (due.fence != 0 && on_fence_) on_fence_(group, due.fence);
+  const int64_t rest_ns = !due.locked.empty() ? kLockedRestNs : due.fence != 0 ? kIntervalNs : 0;
   if (due.free.empty()) return done(group, rest_ns);
   std::vector<kv::ExpiringKey> expiring;
   expiring.reserve(due.free.size());

@@ -39,17 +39,20 @@ class ExpirySweeper {
   /// Proposes a command once no transaction locks its keys, or gives up after a while. It is called
   /// on the first executor of the host, and calls back there.
   using WriteInTurn = std::function<void(GroupId, SharedBytes, Task done)>;
+  /// Called on that executor when the write fence with this id keeps keys from expiring.
+  using OnFence = std::function<void(GroupId, uint64_t)>;
   /// The expired keys of a group, each list in the order of their times.
   struct Due {
     std::vector<kv::ExpiredKey> free;
     std::vector<kv::ExpiredKey> locked;
     bool has_more = false;  ///< `free` has only as many keys as one entry deletes.
     bool is_led = false;    ///< This node leads the group, and has read its keys.
+    uint64_t fence = 0;     ///< The id of a write fence that holds further expired keys.
   };
 
   /// All must outlive this object. Starts to work at once.
   ExpirySweeper(NodeId node, host::NodeHost& host, kv::KvEngine& engine, const env::Clock& clock,
-                WriteInTurn write_in_turn);
+                WriteInTurn write_in_turn, OnFence on_fence = nullptr);
   /// Destroy it before the host stops, and not on one of the host's threads.
   ~ExpirySweeper();
   ExpirySweeper(const ExpirySweeper&) = delete;
@@ -72,6 +75,7 @@ class ExpirySweeper {
   const env::Clock& clock_;
   env::Executor& executor_;
   const WriteInTurn write_in_turn_;
+  const OnFence on_fence_;
   struct Queued {
     std::set<std::string> keys;
     /// The last one that was queued. The next ones follow it, so keys whose locks are stuck cannot

@@ -31,11 +31,12 @@ void RevisionRaiser::begin_round_later() {
 
 /// Ranges may split and merge meanwhile, so this continues until a round finds nothing to do.
 void RevisionRaiser::begin_round() {
-  if (!options_.may_begin()) return begin_round_later();
   host_.list(executor_, if_alive(*lifetime_, [this](const std::vector<host::ReplicaStatus>& all) {
                std::set<GroupId> groups = std::exchange(children_, {});
                for (const host::ReplicaStatus& replica : all) groups.insert(replica.group);
-               std::erase_if(groups, [this](GroupId id) { return !id || done_.contains(id); });
+               std::erase_if(groups, [this](GroupId id) {
+                 return !id || done_.contains(id) || options_.is_raised(id);
+               });
                if (groups.empty()) return options_.on_done();
                round_ = {};
                round_.left.assign(groups.begin(), groups.end());

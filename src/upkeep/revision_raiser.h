@@ -4,8 +4,9 @@
 // That also ends their watch histories, and it drops their pins. Stores count revisions of their
 // own, and are left out.
 //
-// Every node runs one, and serves no keys until it has finished. It keeps nothing on disk: after a
-// crash it starts again, and finds the groups that are raised already (kv/revision_floor.h).
+// Every node runs one once it has its replicas (node/epoch_keeper.h). It keeps nothing on disk:
+// after a crash it starts again, and finds the groups that are raised already
+// (kv/revision_floor.h).
 
 #include <cstddef>
 #include <cstdint>
@@ -26,8 +27,8 @@ class RevisionRaiser {
  public:
   struct Options {
     uint64_t restored_ms = 0;  ///< The time of the restore, which is the same on all nodes.
-    /// False until the replicas here are those that the registry wants.
-    std::function<bool()> may_begin;
+    /// True if other nodes are known to have raised the group.
+    std::function<bool(GroupId)> is_raised;
     /// After each round in which groups have failed: their number, and the last of them.
     std::function<void(size_t groups, GroupId last, const Status& why)> on_waiting;
     std::function<void()> on_done;
@@ -35,7 +36,7 @@ class RevisionRaiser {
 
   /// `host` and `clock` must outlive this object.
   RevisionRaiser(host::NodeHost& host, const env::Clock& clock, Options options);
-  /// Destroy it before the host stops, and not on one of the host's threads.
+  /// Destroy it before the host stops, on its executor or on a thread that is not the host's.
   ~RevisionRaiser();
   RevisionRaiser(const RevisionRaiser&) = delete;
   RevisionRaiser& operator=(const RevisionRaiser&) = delete;

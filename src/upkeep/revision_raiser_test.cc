@@ -22,7 +22,7 @@ class RevisionRaiserTest : public ::testing::Test {
   void start(size_t i, uint64_t restored_ms = kRestoredMs) {
     raisers_[i] = std::make_unique<RevisionRaiser>(
         hosts_.host(i), hosts_.machine(i).clock(),
-        RevisionRaiser::Options{restored_ms, [] { return true; },
+        RevisionRaiser::Options{restored_ms, [this](GroupId) { return is_raised_; },
                                 [this](size_t, GroupId, const Status&) { ++waits_; },
                                 [this] { ++finished_; }});
   }
@@ -41,6 +41,7 @@ class RevisionRaiserTest : public ::testing::Test {
   std::array<std::unique_ptr<RevisionRaiser>, SimHosts::kNodes> raisers_;
   size_t finished_ = 0;
   size_t waits_ = 0;
+  bool is_raised_ = false;
 };
 
 TEST_F(RevisionRaiserTest, AllMembers_RaiseAGroupOnce_AlsoIfOneComesLate) {
@@ -52,6 +53,13 @@ TEST_F(RevisionRaiserTest, AllMembers_RaiseAGroupOnce_AlsoIfOneComesLate) {
   start(2);
   ASSERT_TRUE(finish(3));
   EXPECT_LT(next_revision(), by_clock + 100);
+}
+
+TEST_F(RevisionRaiserTest, GroupThatOthersHaveRaised_IsLeftAlone) {
+  is_raised_ = true;
+  start(0);
+  ASSERT_TRUE(finish(1));
+  EXPECT_LT(next_revision(), kv::Revision(100));
 }
 
 TEST_F(RevisionRaiserTest, GroupAheadOfTheClock_IsRaisedToo) {

@@ -3,12 +3,14 @@
 import datetime
 from typing import Any
 
+from harness import eventually
+
 LONG_AGO = "2020-01-01T00:00:00.000Z"
 
 
 def ago(seconds: float) -> str:
-    time = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(seconds=seconds)
-    return time.strftime("%Y-%m-%dT%H:%M:%S.000Z")
+    moment = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(seconds=seconds)
+    return moment.strftime("%Y-%m-%dT%H:%M:%S.000Z")
 
 
 def period(oldest_seconds: float, newest_seconds: float) -> dict[str, str]:
@@ -36,8 +38,12 @@ def provoke(node: Any, code: str, name: str = "backup-1") -> None:
         "backup_base_stale": {"base_at": LONG_AGO},
         "backup_groups_stale": {"groups": [{"id": "7", "saved_at": LONG_AGO}]},
         "backup_users_stale": {"users_at": LONG_AGO},
+        "backup_last_point_failed": {"checks": {"last_point_error": "the storage is down"}},
+        "backup_unverified": {"checks": {"verify_max_age": 1}},
+        "backup_agent_old": {"follower": "old", "renews_turn": True},
     }
     first_reports["backup_stale"] = {**healthy, "period": period(86_400, 7_200)}
+    first_reports["backup_overdue"] = {"restore_point": ago(27 * 3_600)}
     path = f"/v1/backups/{name}"
     response = node.ask("PUT", path, first_reports.get(code, healthy))
     if code in changes:
@@ -45,7 +51,11 @@ def provoke(node: Any, code: str, name: str = "backup-1") -> None:
     if code == "backup_verify_failed":
         event = {"type": "verify_failed", "location_id": "id1", "message": "a file is damaged"}
         response = node.ask("POST", f"{path}/events", event)
-    assert response.status == 200 and response.json()["problems"] == [code], response
+    if code == "backup_other_history":
+        epoch = {"previous": response.json()["cluster_epoch"]}
+        response = node.ask("POST", "/v1/cluster/epoch", epoch)
+    assert response.status < 300, response
+    eventually(lambda: node.ask("GET", path).json().get("problems") == [code], code)
 
 
 def fill_metrics(node: Any, name: str) -> None:

@@ -473,6 +473,12 @@ def store_port_failed(site: Site) -> None:
 
 
 @state()
+def write_fence(site: Site) -> None:
+    site.start()
+    site.change("POST", "/v1/fences", {"prefix": "fenced/", "holder": "test"})
+
+
+@state()
 def store_unreachable(site: Site) -> None:
     site.start()
     site.create_store([2])

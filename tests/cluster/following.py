@@ -75,6 +75,9 @@ class Location:
     def points(self, node: Node) -> list[str]:
         return [point["time"] for point in self.inspect(node).get("points", [])]
 
+    def bases(self, node: Node) -> int:
+        return sum(each["kind"] == "base" for each in self.inspect(node)["archives"])
+
     def next_point(self, node: Node, clock_shift_s: int = 0) -> str:
         """Waits for a restore point that has all acknowledged writes."""
         now = time.time() + clock_shift_s

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from backup_reports import fill_metrics, healthy_report, provoke
+from backup_reports import ago, fill_metrics, healthy_report, provoke
 from following import Location
 from harness import BIN, ROOT, STEADY, eventually
 from history import problem_of
@@ -39,8 +39,9 @@ def severities(node: Any) -> dict[str, str]:
 @pytest.mark.parametrize("code", CODES)
 def test_EachProblem_HasAMetricAndAnAlert_ButBlocksNoMaintenance(node: Any, code: str) -> None:
     provoke(node, code)
-    is_notice = code == "backup_missing"
-    assert severities(node) == {code: "notice" if is_notice else "degraded"}
+    is_notice = code in ("backup_missing", "backup_overdue", "backup_agent_old")
+    expected = {code: "notice" if is_notice else "degraded"}
+    eventually(lambda: severities(node) == expected, f"health has {expected}")
     metrics = node.request("GET", "/metrics").text()
     pattern = r'(?m)^multiraft_backup_problem\{code="(\w+)",name="backup-1"\} 1$'
     assert re.findall(pattern, metrics) == [code]
@@ -50,6 +51,15 @@ def test_EachProblem_HasAMetricAndAnAlert_ButBlocksNoMaintenance(node: Any, code
     assert code in ctl(node, "backup", "list") and code in ctl(node, "backup", "status")
     ctl(node, "health", status=0 if is_notice else 8)
     ctl(node, "health", "--exit-when-healthy")
+
+
+def test_Status_ShowsTheNewestGaps(node: Any) -> None:
+    gaps = [{"from": ago(100 * n + 50), "until": ago(100 * n)} for n in (5, 4, 3, 2, 1)]
+    checks = {"gaps": gaps, "gap_count": 40}
+    assert node.ask("PUT", "/v1/backups/b", {**healthy_report(), "checks": checks}).status == 200
+    shown = ctl(node, "backup", "status")
+    newest = f"{gaps[-1]['from']} to {gaps[-1]['until']}"
+    assert re.search(f"gaps +{newest}, .* 37 earlier", shown), shown
 
 
 @pytest.mark.smoke

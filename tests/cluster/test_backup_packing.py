@@ -28,7 +28,7 @@ def test_StoreFile_OfEachKindOfBackup_IsRestored(new_cluster, tmp_path):
         assert copy.wait().get("k") == b"secret" * 10_000
     assert (tmp_path / "plain/MANIFEST").read_text().startswith("multiraft backup 1\n")
     manifest = (tmp_path / "compressed/MANIFEST").read_text()
-    assert manifest.startswith("multiraft backup 2\n") and "\nsnapshot " in manifest
+    assert manifest.startswith("multiraft backup 2 epoch\n") and "\nsnapshot " in manifest
 
     new = new_cluster(flags=STEADY).add(1).start([f"-restore={tmp_path / 'encrypted'}"])
     assert new.wait_exit() == 3

@@ -166,7 +166,8 @@ def test_PieceOfManyRows_KeepsTheOneKeyThatExists(new_cluster, tmp_path):
     for kept in (keys[0], keys[100], keys[-1]):
         assert node.ask("DELETE", "/v1/kv?prefix=k").status == 204
         assert node.ask("PUT", f"/v1/kv/{kept}", b"newer").status == 204
-        ctl(node, "backup", "restore", tmp_path / "b", "--start", "k", "--again", "--yes")
+        ctl(node, "backup", "restore", tmp_path / "b", "--start", "k", "--again", "--merge",
+            "--yes")
         items = node.ask("GET", "/v1/kv?prefix=k&limit=1000").json()["items"]
         assert {each["key"]: each["value"] for each in items} == {
             **dict.fromkeys(keys, "saved"), kept: "newer"}

@@ -109,7 +109,7 @@ def test_BackupRole_SavesTheCluster_ButCannotRestoreOrChangeIt(secure, saver, tm
     secure_ctl(secure, "backup", "save", tmp_path / "saved", token=token)
     files = json.loads(secure_ctl(secure, "backup", "verify", tmp_path / "saved", "-o", "json"))
     assert {"0", "7"} < {file["group"] for file in files["files"]}
-    secure_ctl(secure, "backup", "restore", tmp_path / "saved", "--only", "7", "--continue",
+    secure_ctl(secure, "backup", "restore", tmp_path / "saved", "--only", "7", "--merge",
                "--yes", token=token, status=7)
     put = {"put": {"key": "a", "value": "changed"}}
     for node in secure:

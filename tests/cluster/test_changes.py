@@ -250,7 +250,8 @@ def test_CommandLine_ChangesMembersAndNodes(new_cluster):
     cluster = start_spread(new_cluster(flags=STEADY), 4, [7])
 
     def ctl(*arguments, status=0):
-        command = [BIN / "multiraftctl", "--endpoints", cluster[1].url, "-g", "7", *arguments]
+        group = ["-g", "7"] if arguments[0] in ("member", "snapshot") else []
+        command = [BIN / "multiraftctl", "--endpoints", cluster[1].url, *group, *arguments]
         done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
         assert done.returncode == status, done
         return done.stdout

@@ -40,7 +40,7 @@ def progress(index):
     return f"id: {index}\nevent: progress\ndata: {{}}\n\n"
 
 
-def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1"), lines=0):
+def run(command, *answers, first="", out=subprocess.PIPE, group="1", lines=0):
     """Answers one request after the other. Returns the ended process and the requests.
 
     With `lines`, the process is killed once it has printed that many.
@@ -62,13 +62,15 @@ def run(command, *answers, first="", out=subprocess.PIPE, group=("-g", "1"), lin
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
             ctl = [BIN / "multiraftctl", "--endpoints", f"{first}127.0.0.1:{server.server_port}"]
-            ctl += [*group, *command.split()]
+            ctl += command.split()
+            env = os.environ | {"MULTIRAFTCTL_GROUP": group}
             if lines:
-                with subprocess.Popen(ctl, stdout=out, text=True) as process:
+                with subprocess.Popen(ctl, stdout=out, text=True, env=env) as process:
                     text = "".join(process.stdout.readline() for _ in range(lines))
                     process.kill()
                 return subprocess.CompletedProcess(ctl, process.returncode, text), requests
-            done = subprocess.run(ctl, stdout=out, stderr=subprocess.PIPE, text=True, timeout=60)
+            done = subprocess.run(ctl, stdout=out, stderr=subprocess.PIPE, text=True, timeout=60,
+                                  env=env)
             return done, requests
         finally:
             server.shutdown()
@@ -216,11 +218,11 @@ def test_ControlCharacters_NeverReachTheTerminal():
 
 
 def test_Command_ThatAnOldNodeDoesNotKnow_SaysToUpgrade():
-    done, _ = run("user list", problem(404, "no_such_path"), group=())
+    done, _ = run("user list", problem(404, "no_such_path"), group="")
     assert done.returncode == USAGE and "too old for this request: upgrade it" in done.stderr
 
 
-@pytest.mark.parametrize("group", [(), ("-g", "1")])
+@pytest.mark.parametrize("group", ["", "1"])
 def test_OkToStop_OnAnOldNode_NamesTheAlternative(group):
     done, _ = run("node ok-to-stop 2 --wait", problem(404, "no_such_path"), group=group)
     assert done.returncode == USAGE and "health --exit-when-healthy" in done.stderr
@@ -244,7 +246,7 @@ def test_Import_WithoutIdempotencyKeys_NeverResendsRowsInDoubt(tmp_path):
     (tmp_path / "rows.csv").write_text("key,value\na,1\nb,2\n")
     mixed = answer(200, results=[{"status": 503}, {"status": 504, "outcome": "unknown"}])
     for given in (NO_ANSWER, answer(502), mixed):
-        done, requests = run(f"import {tmp_path}/rows.csv", given, group=())
+        done, requests = run(f"import {tmp_path}/rows.csv", given, group="")
         assert [request.path for request in requests] == ["/v1/batch"]
         assert done.returncode == UNKNOWN and "may still be applied" in done.stderr
 
@@ -261,30 +263,30 @@ def test_Events_BehindAProxy_AreThoseOfOneNode():
 
 
 def test_LeaderShow_WithoutAGroup_MentionsRangeList():
-    done, _ = run("leader show", group=())
+    done, _ = run("leader show", group="")
     assert done.returncode == USAGE and "range list" in done.stderr
 
 
 def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
     plan = answer(200, groups=[{"id": "7"}, {"id": "8", "provisional": True}])
-    done, _ = run("unsafe recover --lost 2 --dry-run", plan, group=())
+    done, _ = run("unsafe recover --lost 2 --dry-run", plan, group="")
     assert done.returncode == 0
     assert re.findall(r'group "(\d+)" can still change', done.stderr) == ["8"]
     assert "free disk space" in done.stderr
-    done, _ = run("unsafe recover --lost 2 --yes", plan, answer(200, groups=[]), group=())
+    done, _ = run("unsafe recover --lost 2 --yes", plan, answer(200, groups=[]), group="")
     assert done.returncode == 0 and "can still change" in done.stderr
 
 
 def test_Recovery_ThatStalls_NamesADryRunThatWorks():
     for removed, advice in (([], "--dry-run --lost 2,3, and"), ([2, 3], "--dry-run, and")):
         stalled = answer(200, groups=[], removed=removed, complete=False, unavailable=["7"])
-        done, _ = run("unsafe recover --lost 2,3 --yes", *[stalled] * 8, group=())
+        done, _ = run("unsafe recover --lost 2,3 --yes", *[stalled] * 8, group="")
         assert done.returncode == UNAVAILABLE and advice in done.stderr
 
 
 def test_Recovery_NamesTheKeysThatAreOlderOrEmpty_AndWhereTheyMayBe():
     spans = {"inherited": [{"start": "a", "end": "m"}], "emptied": [{"start": "m", "end": ""}]}
     result = answer(200, groups=[], removed=[2], **spans)
-    done, _ = run("unsafe recover --lost 2 --yes", result, result, group=())
+    done, _ = run("unsafe recover --lost 2 --yes", result, result, group="")
     assert re.search(r'return to the range.*"start":"a"', done.stderr)
     assert re.search(r'start empty.*"start":"m".*set-aside list', done.stderr)

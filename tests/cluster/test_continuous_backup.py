@@ -147,7 +147,7 @@ def test_FinishedRestore_IsNotRepeatedWithANewerPoint(new_cluster, node, locatio
     location.follow([node])
     location.next_point(node)
     target = restored(new_cluster, location, "--continue")
-    location.run(node, "restore", "--only", 7, "--continue", "--yes")
+    location.run(node, "restore", "--only", 7, "--continue", "--merge", "--yes")
     assert target.ask("DELETE", "/v1/kv/a").status == 204
     assert node.ask("DELETE", "/v1/groups/7/kv/a").status == 204
     put(node, b"b")
@@ -161,7 +161,7 @@ def test_FinishedRestore_IsNotRepeatedWithANewerPoint(new_cluster, node, locatio
     location.run(node, "restore", "--only", 99, "--dry-run", status=3)
     location.run(node, "restore", "--dry-run", status=4)
     assert not read_items(node, group_space(7))
-    location.run(target, "restore", "--again", "--yes")
+    location.run(target, "restore", "--again", "--merge", "--yes")
     assert keys_of(target).keys() == {b"a"}
 
 
@@ -239,8 +239,9 @@ def test_ChangesWhileNoFollowerRuns_AreKept_WithoutANewBase(new_cluster, node, l
     location.next_point(node)
     assert "continuing after" in location.log_of(second)
     assert "kept for 30 days" in location.log_of(second)
-    assert "was interrupted" in location.run(node, "inspect", "--at", time_text(in_gap)).stderr
-    assert len(location.inspect(node)["archives"]) == 1
+    refusal = location.run(node, "inspect", "--at", time_text(in_gap), status=4)
+    assert "was interrupted" in refusal.stderr
+    assert location.bases(node) == 1
     assert keys_of(restored(new_cluster, location)) == keys_of(node)
 
 
@@ -257,7 +258,7 @@ def test_SecondFollower_StandsBy_AndTakesOverFromAFrozenOne(new_cluster, node, l
     put(node, b"c")
     location.wait_logged(first, "standing by")
     second.terminate()
-    assert second.wait() == -signal.SIGTERM
+    assert second.wait() == 0
     put(node, b"d")
     location.next_point(node)
     location.run(node, "verify")

@@ -53,11 +53,7 @@ def records(node: Node) -> list[dict[str, Any]]:
 
 def stop(follower: "subprocess.Popen[bytes]") -> None:
     follower.terminate()
-    assert follower.wait() == -signal.SIGTERM
-
-
-def bases(node: Node, location: Location) -> int:
-    return sum(each["kind"] == "base" for each in location.inspect(node)["archives"])
+    assert follower.wait() == 0
 
 
 def copies(node: Node, location: Location) -> dict[str, dict[str, str]]:
@@ -131,7 +127,7 @@ def test_Outage_IsReportedAndWaitedFor_AndAStandbyReplacesAFollowerThatCannotWri
             route.refuses = lambda request: request.method == "PUT"
             second.next_point(node)
             first.wait_logged(active, "standing by")
-            assert bases(node, second) == 1 and len(records(node)) == 1
+            assert second.bases(node) == 1 and len(records(node)) == 1
 
 
 def test_Groups_AreSavedOnlyIfChanged_AlthoughBasesAreRefused(
@@ -224,7 +220,7 @@ def test_DamageThatVerifyFinds_LeadsToOneNewBase(
         put(node, b"a")
         bucket.next_point(node)
         assert "new base" not in bucket.run(node, "verify", status=1).stderr
-        assert bases(node, bucket) == 2
+        assert bucket.bases(node) == 2
         assert keys_of(restored(new_cluster, bucket)) == keys_of(node)
 
 
@@ -234,7 +230,7 @@ def test_Restarts_DoNotPostponeTheNextBase(node: Node, location: Location) -> No
         follower = location.follow([node], *QUICKLY, "--base-every", "3s")
         location.next_point(node)
         stop(follower)
-        return bases(node, location) > 1
+        return location.bases(node) > 1
 
     eventually(has_two_bases, "a second base")
 

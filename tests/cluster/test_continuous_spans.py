@@ -58,7 +58,7 @@ def test_DeletedPrefix_IsOneSmallChange_AndEachPointIsExact(
     assert bytes_of_changes(tmp_path) - size < 3200, "the names of the deleted keys take more"
 
     location.run(node, "verify")
-    assert len(location.inspect(node)["archives"]) == 1
+    assert location.bases(node) == 1
     assert keys_of(restored(new_cluster, location)) == keys_of(node)
     assert keys_of(restored(new_cluster, location, "--at", moment)) == before
     location.run(node, "restore", "--prefix", "logs/", "--to-prefix", "copy/", "--yes")
@@ -84,7 +84,7 @@ def test_LongAbsence_UploadsOnlyTheKeysThatChanged_AndNeverLosesTheFeed(
     location.follow([node], "--every", "1s")
     location.next_point(node)
     assert 1 <= (bytes_of_changes(tmp_path) - size) / (10 * 20_000) <= 1.2
-    assert len(location.inspect(node)["archives"]) == 1
+    assert location.bases(node) == 1
     assert keys_of(restored(new_cluster, location)) == keys_of(node)
 
 
@@ -100,5 +100,5 @@ def test_FeedOfAFollower_IsRefusedToOthers_AndTakenBack(
     location.wait_logged(follower, "another consumer has taken the feed")
     put(node, b"b")
     location.next_point(node)
-    assert len(location.inspect(node)["archives"]) == 1
+    assert location.bases(node) == 1
     assert keys_of(restored(new_cluster, location)) == keys_of(node)

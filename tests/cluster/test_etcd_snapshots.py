@@ -142,7 +142,7 @@ def test_RestoreThatWasInterrupted_Continues(store_cluster, restore):
     assert restore(recorded("3.5.30.db"), "--continue", port=port).get("key-20") == b"again"
 
 
-def test_FileOfAnUnfinishedRestore_GivesAWarning(store_cluster, tmp_path):
+def test_FileOfAnUnfinishedRestore_NeedsAFlag(store_cluster, tmp_path):
     node, port, file = store_cluster[1], PORTS.take(), tmp_path / "partial"
     closed = {"id": port, "members": [1], "etcd": {"port": port, "restoring": True}}
     assert node.ask("POST", "/v1/groups", closed).status in (200, 201)
@@ -150,8 +150,9 @@ def test_FileOfAnUnfinishedRestore_GivesAWarning(store_cluster, tmp_path):
     eventually(lambda: node.ask("GET", target).status == 200, "a backup of the closed store")
     file.write_bytes(node.ask("GET", target).body)
     copy = PORTS.take()
-    output = ctl(node, "group", "restore", copy, 1, file, "--etcd-port", copy)
-    assert "keys may be missing" in output
+    words = ("group", "restore", copy, 1, file, "--etcd-port", copy)
+    assert "keys may be missing" in ctl(node, *words, status=4)
+    ctl(node, *words, "--partial")
 
 
 def test_Setting_ChoosesTheFormat(store_cluster, restore, tmp_path):

@@ -183,8 +183,9 @@ def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
         assert process.wait() == -signal.SIGKILL
         assert "another group" in ctl("-g", "1", *words, "--continue", status=2)
         result = json.loads(ctl(*words, "--continue", "-o", "json"))
+        assert json.loads(ctl(*words, "--continue", "-o", "json"))["imported"] == 0
     assert result["before"] > 0 and result["before"] + result["imported"] == 30000
-    assert (int(ctl("scan", "--count")), mark.exists()) == (30000, False)
+    assert int(ctl("scan", "--count")) == 30000
 
 
 @pytest.mark.parametrize("group", [(), ("-g", "1")], ids=["sharded", "group"])

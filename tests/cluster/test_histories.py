@@ -253,7 +253,9 @@ def test_Recovery_FromACopyThatMissedARestore_LeavesThatRestoreBehind(
     new_cluster: NewCluster, tmp_path: pathlib.Path, forces_new_cluster: bool
 ) -> None:
     cluster = start_split(new_cluster, 3)
+    ctl(cluster[2], "put", "x", "saved")
     ctl(cluster[2], "backup", "save", tmp_path / "backup")
+    ctl(cluster[2], "del", "x")
     cluster[1].kill()
     write_all(cluster[2])
     ctl(cluster[2], "backup", "restore", tmp_path / "backup", "--start=x", "--end=y", "--yes")

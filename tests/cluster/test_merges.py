@@ -178,11 +178,11 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
         url = f"http://127.0.0.1:{proxy.server_port}"
         # The proxy refuses snapshots and cuts, so the ranges are saved one by one.
         ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial",
-            "--parallel", "1")
+            "--parallel", "1", status=8)
         proxy.shutdown()
     assert copies.count(copies[0]) == 2  # Before the merge, and after it.
     assert len(list((tmp_path / "backup").glob("range-*"))) == 2
-    ctl(node, "backup", "verify", tmp_path / "backup")
+    ctl(node, "backup", "verify", tmp_path / "backup", status=8)
 
 
 @pytest.mark.smoke

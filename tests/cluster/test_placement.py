@@ -28,10 +28,10 @@ def read(node, path):
     return eventually(lambda: (a := node.request("GET", path)).status < 500 and a, path).body
 
 
-def ctl(node, *arguments):
+def ctl(node, *arguments, status=0):
     command = [BIN / "multiraftctl", "--endpoints", node.url, "--timeout", "60", *arguments]
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
-    assert done.returncode == 0, done
+    assert done.returncode == status, done
     return done.stdout
 
 

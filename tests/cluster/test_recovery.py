@@ -287,7 +287,7 @@ def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
 
     restore = ("backup", "restore", backup, "--yes")
     assert "--only" in ctl(one, *restore, status=4).stderr
-    assert "--continue" in ctl(one, *restore, "--only", str(former), status=4).stderr
+    assert "--merge" in ctl(one, *restore, "--only", str(former), status=4).stderr
     ctl(one, *restore, "--only", "8", status=3)
     ctl(one, *restore, "--start", "z", "--end", "y", status=2)
     ctl(one, *restore, "--only", "7", "--start", "z")

@@ -59,11 +59,13 @@ def test_LostRange_ComesBackFromBeforeTheRecovery(
         # Now the newest point has a key in the span, but none that the cluster lacks.
         ctl(node, "put", "cache/b", "new")
         location.next_point(node)
-        refusal = location.run(node, "restore", *SPAN, "--continue", status=4).stderr
+        refusal = location.run(node, "restore", *SPAN, "--merge", status=4).stderr
         named = re.findall(r"--at (\S+Z)", refusal)[0]
-        assert named in location.run(node, "inspect", "--at", printed).stdout
-        location.run(node, "restore", *SPAN, "--continue", "--at", printed)
-        location.run(node, "restore", "--only", 7, "--yes", "--at", printed)
+        # The outage is a gap, and a time in it is refused with the point before it.
+        chosen = location.run(node, "inspect", "--at", printed, status=None)
+        assert named in chosen.stdout + chosen.stderr
+        location.run(node, "restore", *SPAN, "--merge", "--at", named)
+        location.run(node, "restore", "--only", 7, "--yes", "--at", named)
     assert values_of(read_items(node, SHARDED, prefix="cache/")) == {
         "cache/a": "kept", "cache/b": "new"}
     assert values_of(read_items(node, group_space(7))) == {"k": "kept"}

@@ -138,7 +138,7 @@ def test_InterruptedRestore_StaysClosed_Resumes_AndIsNotRepeated(new_cluster, sa
     ctl(one, "placement", "pause")
     restore(two, saved, "--continue")
     assert (one.ask("GET", "/v1/kv/z").status, states(two)) == (404, ["finished"])
-    restore(two, saved, "--again")
+    restore(two, saved, "--again", "--merge")
     assert one.ask("GET", "/v1/kv/z").body == LAST_PIECE
     assert one.ask("GET", "/v1/placement").json()["paused"]
 
@@ -179,7 +179,8 @@ def test_PartialRestores_WaitForTheirTurn(new_cluster, saved):
 
     with relay([node], overtake) as front:
         command = [BIN / "multiraftctl", "--endpoints", front.url, "backup", "restore", saved]
-        with subprocess.Popen([*command, "--yes", "--only", "7"], stderr=subprocess.PIPE) as second:
+        with subprocess.Popen([*command, "--yes", "--only", "7", "--other-cluster"],
+                              stderr=subprocess.PIPE) as second:
             assert any(b"waiting for its turn" in line for line in second.stderr)
             restore(node, saved, "--start", "n", "--continue")
             assert second.wait() == 0
@@ -260,7 +261,7 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
         assert node.ask(*request).status == status, request
     close(floor + 100)
     assert descriptor_tag_in_backup(node, 7) == 0
-    restore(node, saved, "--only", 7, "--start", "n")
+    restore(node, saved, "--only", 7, "--start", "n", "--other-cluster")
     assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
 
 
@@ -348,7 +349,7 @@ def test_Restore_KeepsNewerKeysWithLowerRevisions(new_cluster, saved, is_recorde
         return not is_recorded and path == "/v1/restores" and (404, "no_such_path")
 
     with relay([node], as_old_release) as front:
-        restore(front, saved, "--continue")
+        restore(front, saved, "--merge", "--other-cluster")
     assert [node.ask("GET", path).body for path in (*paths, "/v1/kv/n")] == [b"new", b"new", b"v"]
     assert any(LAST_PIECE in body for _, body in front.pieces) == is_recorded
     assert not node.ask("GET", "/v1/placement").json()["paused"]

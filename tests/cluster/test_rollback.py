@@ -15,9 +15,10 @@ from contents import SHARDED, key_path, read_items
 from events import Events
 from following import Location, time_text
 from harness import BIN, STEADY, eventually
-from history import changes_by_key, split, values_of
+from history import changes_by_key, split
 from holding_proxy import HoldingProxy
 from lockers import ctl_words
+from mistakes import MISTAKE, OTHERS, SAVED, new_mistake, state, write_all  # noqa: F401
 from preload import preload
 from tcp_proxy import TcpProxy
 from test_backup import ctl
@@ -26,47 +27,6 @@ from test_health import SKEW_LIBRARY
 from test_users import ctl as secure_ctl
 from test_users import new_user
 
-SAVED = {"orders/1": "kept", "orders/2": "old", "orders/3": "deleted"}
-MISTAKE = {"orders/1": "kept", "orders/2": "wrong", "orders/4": "added"}
-OTHERS = {"orders": "new", "orders0": "new"}
-
-
-def write_all(node, values):
-    for key, value in values.items():
-        assert node.ask("PUT", key_path(SHARDED, key.encode()), value.encode()).status == 204
-
-
-def state(node, prefix="o"):
-    return values_of(read_items(node, SHARDED, prefix=prefix))
-
-
-class Mistake:
-    """A followed node whose orders were SAVED at one moment, and are MISTAKE now."""
-
-    def __init__(self, node, location, directory):
-        self.node, self.location, self.directory = node, location, directory
-        write_all(node, SAVED | {"orders": "old"})
-        split(node, "orders/2", "p")
-        location.follow([node])
-        self.moment = location.next_point(node)
-        assert node.ask("DELETE", "/v1/kv/orders/3").status == 204
-        write_all(node, MISTAKE | OTHERS)
-        location.next_point(node)
-
-    def roll_back(self, *options, status=0):
-        return self.location.run(self.node, "rollback", "--at", self.moment, "--prefix", "orders/",
-                                 *options, status=status)
-
-    def restore(self, *options, status=0):
-        return self.location.run(self.node, "restore", "--at", self.moment, "--prefix", "orders/",
-                                 *options, status=status)
-
-
-@pytest.fixture
-def mistake(new_cluster, tmp_path):
-    with Location(tmp_path / "backup", tmp_path) as location:
-        yield Mistake(one_node(new_cluster), location, tmp_path / "backup")
-
 
 @pytest.mark.smoke
 def test_Rollback_MakesThePrefixEqual_AndASecondRunChangesNothing(mistake):
@@ -74,7 +34,7 @@ def test_Rollback_MakesThePrefixEqual_AndASecondRunChangesNothing(mistake):
     assert dry.stdout == "overwrite\torders/2\ncreate\torders/3\ndelete\torders/4\n"
     question = mistake.roll_back(status=2).stderr
     assert "create 1, overwrite 1 and delete 1" in question
-    assert "No key becomes unavailable" in question
+    assert "Clients cannot write these keys" in question
     assert state(mistake.node) == MISTAKE | OTHERS
 
     with Events(mistake.node, "?prefix=orders/", group=None) as events:
@@ -113,7 +73,7 @@ def test_RestoreOfASpan_PreviewsItself_AndSaysWhatBecomesUnavailable(mistake):
     unavailable = 'unavailable until the restore ends: the keys from "orders/" before "orders0"'
     assert unavailable in restore(status=2).stderr
     assert "already has keys" in restore("--dry-run", status=4).stderr
-    dry = restore("--continue", "--dry-run")
+    dry = restore("--merge", "--dry-run")
     assert unavailable in dry.stderr and not dry.stdout
     assert "overwrite\torders/2" in restore("--replace", "--dry-run").stdout
     last = ctl(mistake.node, "range", "list", "-o", "json")
@@ -148,23 +108,25 @@ def test_Times_AreThoseOfTheCluster_AndOfTheFiles(mistake, tmp_path):
     assert "this machine's clock" in location.run(node, "inspect", "--at", "now", status=3).stderr
 
 
-def test_TimeLongAfterTheLastPoint_GetsAWarning(mistake):
+def test_TimeLongAfterTheLastPoint_IsRefused(mistake):
     assert "warning" not in mistake.restore("--replace", "--dry-run").stderr
     location = mistake.location
     location.followers[0].kill()
     # A time may be up to a minute ahead of the clock, which spares the test the wait.
     later = ("--at", time_text(time.time() + 50))
     for words in (("inspect",), ("restore", "--prefix", "orders/", "--replace", "--dry-run")):
-        assert "backup agent is running" in location.run(mistake.node, *words, *later).stderr
+        refusal = location.run(mistake.node, *words, *later, status=4).stderr
+        assert "backup agent is running" in refusal
 
 
 def test_ExistingKeys_AreKept_UnlessTheyAreToBeReplaced(mistake):
     refusal = mistake.restore("--yes", status=4).stderr
-    assert "--continue" in refusal and "--replace" in refusal
+    assert "--merge" in refusal and "--replace" in refusal
     mistake.restore("--to-prefix", "old/", "--yes")
     assert state(mistake.node, "old/") == {"old/1": "kept", "old/2": "old", "old/3": "deleted"}
     assert state(mistake.node, "or") == MISTAKE | OTHERS
-    mistake.restore("--continue", "--yes")
+    mistake.restore("--continue", "--yes", status=4)
+    mistake.restore("--merge", "--yes")
     assert state(mistake.node, "or") == MISTAKE | OTHERS | {"orders/3": "deleted"}
 
 
@@ -174,7 +136,9 @@ def test_WrongOptions_ChangeNothing(mistake):
                     ["--prefix", "o", "--only", "7"], ["--prefix", "o", "--group", "1"]):
         mistake.location.run(mistake.node, "restore", *options, "--yes", status=2)
     for options in (["--keep-existing", "--replace"], ["--ttl", "60"], ["--start", "a"],
-                    ["--include-expired", "--ttl", "0"], ["--at", "6m"], ["--prefix", ""]):
+                    ["--include-expired", "--ttl", "0"], ["--at", "6m"], ["--prefix", ""],
+                    ["--replace"], ["--live", "--continue"], ["--no-undo", "--undo-to", "x"],
+                    ["--keep-existing", "--allow-empty"], ["--undo-to", ""]):
         mistake.roll_back(*options, "--yes", status=2)
     for options in (["--at", "now"], ["--prefix", "orders/"]):
         mistake.location.run(mistake.node, "rollback", *options, "--yes", status=2)
@@ -223,7 +187,7 @@ def test_KeyThatAClientWritesMeanwhile_IsNeverOverwrittenUnseen(new_cluster, tmp
     try:
         for _ in range(50):
             ctl(node, "del", "--prefix", "k/")
-            result = saved.run(node, "restore", "--prefix", "k/", "--replace", "--yes", status=None)
+            result = saved.run(node, "rollback", "--prefix", "k/", "--live", "--yes", status=None)
             if result.returncode:
                 break
     finally:
@@ -233,7 +197,7 @@ def test_KeyThatAClientWritesMeanwhile_IsNeverOverwrittenUnseen(new_cluster, tmp
     assert state(node, "k/") == {f"k/{n}": "saved" for n in range(999)} | {"k/999": "live"}
 
 
-def test_InterruptedRollback_IsCompletedByASecondRun(mistake):
+def test_InterruptedLiveRollback_IsCompletedByASecondRun(mistake):
     node = mistake.node
     saved = {f"orders/n{n:04}": "v" for n in range(1000)}
     puts = [{"put": {"key": key, "value": value}} for key, value in saved.items()]
@@ -243,7 +207,7 @@ def test_InterruptedRollback_IsCompletedByASecondRun(mistake):
     # This key is in one of the last transactions.
     with HoldingProxy(node.api_port, base64.b64encode(b"orders/n0900"), freezes=True) as proxy:
         words = ("backup", "rollback", mistake.directory, "--at", mistake.moment, "--prefix",
-                 "orders/", "--yes")
+                 "orders/", "--live", "--yes")
         with subprocess.Popen([BIN / "multiraftctl", "--endpoints", proxy.address, *words]) as run:
             try:
                 eventually(proxy.is_holding.is_set, "the rollback has begun")
@@ -320,11 +284,11 @@ def test_Writer_RollsBackItsOwnPrefix_OnASecureCluster(new_cluster, tmp_path):
     assert state(node) == SAVED | {"other/1": "new"}
 
 
-def test_SaveAndRestore_SayThatTheyIgnoreTheGroup(new_cluster, tmp_path):
+def test_SaveAndRestore_RefuseTheGroup(new_cluster, tmp_path):
     node = one_node(new_cluster)
     saved = Location(tmp_path / "saved", tmp_path, ("--group", 1))
-    assert "--group is ignored" in saved.run(node, "save").stderr
-    assert "--group is ignored" in saved.run(node, "restore", status=2).stderr
+    for verb in "save", "restore":
+        assert "--group" in saved.run(node, verb, status=2).stderr
 
 
 def test_KeyThatTheClusterRemovesDuringTheRollback_StillComesBack(new_cluster, tmp_path):
@@ -342,6 +306,6 @@ def test_KeyThatTheClusterRemovesDuringTheRollback_StillComesBack(new_cluster, t
 
     with TcpProxy(target.api_port, lambda: passes) as proxy:
         words = ("backup", "rollback", tmp_path / "saved", "--prefix", "k/", "--keep-existing",
-                 "--include-expired", "--yes")
+                 "--include-expired", "--live", "--yes")
         subprocess.run([BIN / "multiraftctl", "--endpoints", proxy.address, *words], check=True)
     assert read_items(target, SHARDED)[b"k/coupon"].expires_at is None

@@ -233,7 +233,7 @@ def test_CopyOfARange_GivesBackMissingKeys_AndReplacesNoNewerOne(new_cluster, tm
     [copy] = copies_in(five)
     saved = tmp_path / "saved"
     ctl(one, "set-aside", "export", "5", copy["id"], saved)
-    ctl(one, "backup", "restore", saved, "--start", "m", "--partial", "--continue", "--yes")
+    ctl(one, "backup", "restore", saved, "--start", "m", "--partial", "--merge", "--yes")
     assert_newest_remaining_values(one)
 
 

@@ -93,12 +93,14 @@ def roles_for(method, path):
         return None
     if (method, path) in [("PUT", FEED), ("DELETE", FEED)]:
         return ["operator", "admin"]  # For the feeds of backups, see test_backup_records.py.
-    if re.search(r"/(backup|renew|cut)$", path) or ("/backups/" in path and method != "GET"):
+    if re.search(r"/(backup|renew|cut|epoch)$", path) or ("/backups/" in path and method != "GET"):
         return ["backup", "admin"]
     if (method, path) == ("GET", "/v1/snapshots"):
         return ["monitor", "operator", "backup", "admin"]
     if (method, path) == ("GET", "/v1/snapshots/{snapshot}"):
         return ["reader", "writer", "backup", "admin"]
+    if path.startswith("/v1/fences"):
+        return ["nothing", *ROLES] if method == "GET" else ["writer", "admin"]
     # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
     if path.startswith(("/v1/auth/whoami", "/v1/bundle", "/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]

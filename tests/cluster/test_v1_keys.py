@@ -44,6 +44,7 @@ def test_Key_IsReadAsBytesOrJson_WithItsETag(node):
     assert (answer.status, answer.body) == (200, b"v")
     assert answer.headers["Content-Type"] == "application/octet-stream"
     assert answer.headers["X-Content-Type-Options"] == "nosniff"
+    assert answer.headers["Cache-Control"] == "no-cache, no-transform"
     assert answer.headers["Content-Security-Policy"] == "sandbox"
     assert answer.headers["ETag"] == written.headers["ETag"]
     etag = written.headers["ETag"].strip('"')

@@ -63,7 +63,8 @@ AFTER_ONE_OF_THREE_DIED = [
 
 def by_command_line(cluster, verb, *_):
     command = [BIN / "multiraftctl", "--endpoints", cluster[1].url + "," + cluster[2].url]
-    command += ["--timeout", "60", "-g", str(GROUP), *verb.split()]
+    command += ["-g", str(GROUP)] if verb.startswith(("member", "leader", "snapshot")) else []
+    command += ["--timeout", "60", *verb.split()]
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
     return done.returncode == 0, done
 

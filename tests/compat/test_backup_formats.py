@@ -37,7 +37,7 @@ def test_OldRelease_ReadsAnUncompressedBackup_AndReadsOrExplainsAnother(cluster,
     for name, flags in (("plain", ["--uncompressed"]), ("compressed", [])):
         assert run(BIN, node, "backup", "save", tmp_path / name, *flags).returncode == 0
     compressed = tmp_path / "compressed"
-    if old_version() < (0, 4, 0):
+    if old_version() < (0, 6, 0):  # These know no epochs.
         assert "a newer version" in run(OLD, node, "backup", "inspect", compressed).stderr
     else:
         assert run(OLD, node, "backup", "verify", compressed).returncode == 0

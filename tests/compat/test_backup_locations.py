@@ -100,4 +100,9 @@ def test_InterruptedRestoreToATime_IsResumed(cluster, clock, release):
     point = expected["points"][CONTINUOUS[0]][0]
     eventually(lambda: b'"restoring"' in node.request("GET", "/v1/kv/t").body, "it is unfinished")
     clock.ctl("--endpoints", node.url, *restore_command(cluster.folder, point), "--continue")
-    assert items_of(node) == ChangeLog(node, expected).items(point["count"])
+    # The release has not recorded that the cluster was unused, so the remaining keys get new ETags.
+    items, saved = items_of(node), ChangeLog(node, expected).items(point["count"])
+    assert items.keys() == saved.keys()
+    for key, item in items.items():
+        assert (item.value, item.expires_at) == (saved[key].value, saved[key].expires_at), key
+        assert item.etag >= saved[key].etag, key

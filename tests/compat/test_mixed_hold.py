@@ -195,8 +195,13 @@ class Trial:
             yield target
 
 
+def old_cluster_version() -> int:
+    return max(number for number, release in VERSIONS.items()
+               if tuple(map(int, release.split()[0].split("."))) <= old_version())
+
+
 def skip_if_nothing_can_be_held() -> None:
-    if old_version() >= tuple(map(int, VERSIONS[max(VERSIONS)].split("."))):
+    if old_cluster_version() == max(VERSIONS):
         pytest.skip("this test needs a release with an earlier cluster version")
 
 
@@ -290,7 +295,7 @@ def test_NodeOfThisRelease_JoinsAnOldCluster_WithAHold_AndWithoutAnInitialGroup(
 
 
 def test_OldNode_JoinsAClusterThatWasCreatedWithAHold(cluster: Cluster) -> None:
-    held = 5 if old_version() >= (0, 4, 0) else 4
+    held = old_cluster_version()
     new = cluster.add(1, flags=["-initial_group_id=0", f"-hold_cluster_version={held}"]).start()
     assert new.wait_ready().ask("PUT", "/v1/kv/colour", b"blue").status == 204
     old = cluster.add(2, new)
@@ -302,7 +307,8 @@ def test_LocationThatThisReleaseBegins_IsContinuedByTheOldOne(
         cluster: Cluster, tmp_path: pathlib.Path) -> None:
     if old_version() < (0, 4, 0):
         pytest.skip("this test needs a release with feeds")
-    node = cluster.add(1, flags=["-hold_cluster_version=5"]).start().wait_ready()
+    node = cluster.add(1, flags=[f"-hold_cluster_version={old_cluster_version()}"])
+    node.start().wait_ready()
     with Location(tmp_path / "backup", tmp_path) as location:
         for binaries in (BIN, OLD):
             location.bin = binaries

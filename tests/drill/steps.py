@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 import checks
-from deployment import fetch
+from deployment import Finding, fetch
 from harness import Node
 from rig import Rig
 from zoned_cluster import DEAD_AFTER_S, ZONES, ZonedCluster
@@ -187,6 +187,26 @@ def back_up(rig: Rig) -> None:
     shutil.rmtree(directory)
 
 
+def roll_back(rig: Rig) -> None:
+    """docs/operate/undo.md, for the accounts of the bank and of the ledger, whose totals must hold.
+
+    Their counters are outside these spans, because the invariants allow none to go back.
+    """
+    assert rig.follower
+    cluster, follower = rig.cluster, rig.follower
+    began = time.monotonic()
+    rig.wait_until(lambda: follower.newest_restore_point() > began, "there is no restore point")
+    point = follower.restorable()["keys"]
+    rig.wait_for_applications()
+    for prefix in "bank/", "ledger/":
+        mistake = f"{prefix}3"
+        cluster.run("put", mistake, "0")
+        cluster.run("backup", "rollback", *follower.location, "--at", point,
+                    "--start", f"{prefix}0", "--end", f"{prefix}4", "--yes")
+        if cluster.running[0].ask("GET", f"/v1/kv/{mistake}").status != 404:
+            raise Finding(f"the rollback has left {mistake}")
+
+
 STEPS: dict[str, Step] = {
     "upgrade": upgrade,
     **{f"{name}-node": functools.partial(inject, fault, a_node) for name, fault in FAULTS.items()},
@@ -201,5 +221,6 @@ STEPS: dict[str, Step] = {
     "scale-in": scale_in,
     "rotate": rotate,
     "back-up": back_up,
+    "roll-back": roll_back,
 }
-SHORT_STEPS = ["silence-zone", "back-up"]
+SHORT_STEPS = ["silence-zone", "back-up", "roll-back"]

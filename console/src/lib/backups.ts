@@ -21,6 +21,13 @@ const PROBLEMS: Record<string, string> = {
   backup_base_stale: "The newest base is overdue.",
   backup_groups_stale: "The copies of some groups or etcd stores are overdue.",
   backup_users_stale: "The copy of the users is overdue.",
+  backup_overdue: "This is the newest backup, and it is older than 26 hours.",
+  backup_other_history: "This cluster was copied or rewound, and the backup has the history " +
+    "before that. Its agent saves nothing until you adopt the new epoch or choose a new location.",
+  backup_last_point_failed: "The agent has stopped without saving the last writes.",
+  backup_unverified: "The files have not been verified in time.",
+  backup_agent_old:
+    "The agent is older than the cluster. Restart it with the version of the nodes.",
 };
 
 export const useBackups = () => usePoll(() => get<Api["BackupRecords"]>("/v1/backups"), 5_000);
@@ -30,7 +37,7 @@ export const ageMs = ({ now }: Backup, iso: string) =>
   (now ? Date.parse(now) : Date.now()) - Date.parse(iso);
 
 /** Below cluster version 6, only the name shows that a record without an agent has had one. */
-export const isContinuous = ({ follower, location_id: id, name }: Backup) =>
+const isContinuous = ({ follower, location_id: id, name }: Backup) =>
   Boolean(follower || id) || name.startsWith("backup-");
 
 const problemsOf = (backup: Backup) => backup.problems ?? (backup.stale ? ["backup_stale"] : []);

@@ -1,8 +1,9 @@
 // What the page says on every screen when the node or the cluster is in trouble.
 
-import { Unreachable, getNodes, proxyStatus, silentSince } from "../lib/api";
+import { Unreachable, getNodes } from "../lib/api";
 import { duration } from "../lib/format";
 import { type Outdated, useNow, usePoll } from "../lib/poll";
+import { useSession } from "../lib/session";
 import { useStore } from "../lib/store";
 import { Notice } from "./basics";
 
@@ -11,6 +12,7 @@ function Elapsed({ since }: { since: number }) {
 }
 
 export function OfflineBanner() {
+  const { silentSince, proxyStatus } = useSession();
   const since = useStore(silentSince);
   const status = useStore(proxyStatus);
   if (since === null) return null;

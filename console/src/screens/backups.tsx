@@ -1,7 +1,7 @@
 // The backups that clients have reported: their restore points, and what is wrong with them.
 
 import {
-  type Backup, absenceOf, ageMs, findingsOf, isContinuous, stateOf, useBackups,
+  type Backup, absenceOf, ageMs, findingsOf, stateOf, useBackups,
 } from "../lib/backups";
 import { duration, plural, time } from "../lib/format";
 import { Badge, Card, Empty, Facts, Loaded, Notice, Screen } from "../parts/basics";
@@ -23,6 +23,14 @@ function oldestGroup(backup: Backup) {
   return `${plural(backup.group_count ?? 1, "group")}; the oldest is ${oldest.id}: ${saved}`;
 }
 
+/** The newest period without restore points, and how many there are. */
+function gapsOf({ gaps, gap_count: count = 0 }: Backup) {
+  const newest = gaps?.at(-1);
+  if (!newest) return undefined;
+  const others = count > 1 ? `, and ${count - 1} earlier; see multiraftctl backup inspect` : "";
+  return `${time(newest.from)} to ${time(newest.until)}${others}`;
+}
+
 function BackupCard({ backup }: { backup: Backup }) {
   const withText = (iso: string | undefined, text: string) =>
     iso && `${dated(backup, iso)}: ${text}`;
@@ -32,6 +40,7 @@ function BackupCard({ backup }: { backup: Backup }) {
       "Location": backup.location ? <code>{backup.location}</code> : undefined,
       "Oldest restore point": dated(backup, backup.oldest_point),
       "Newest restore point": dated(backup, backup.restore_point, backup.max_age) ?? "none",
+      "Gaps": gapsOf(backup),
       "Newest base": dated(backup, backup.base_at, backup.base_max_age),
       "Groups and stores": oldestGroup(backup),
       "Users": dated(backup, backup.users_at, backup.groups_max_age),
@@ -40,11 +49,6 @@ function BackupCard({ backup }: { backup: Backup }) {
       "Last verification": withText(backup.verified_at, backup.verify_error ?? "intact"),
       [backup.restore_point ? "Last report" : "First report"]: time(backup.reported_at),
     }} />
-    {isContinuous(backup) && backup.restore_point && <p class="muted">
-      There may be gaps between the oldest and the newest restore point, because none are saved
-      while no agent works. A restore to a time in a gap uses the last point before the gap. To list
-      the periods that can be restored, run <code>multiraftctl backup inspect LOCATION</code>.
-    </p>}
   </Card>;
 }
 

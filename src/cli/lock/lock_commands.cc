@@ -377,14 +377,17 @@ std::vector<Command> lock_commands() {
        "Runs a command while holding a lock, and stops it if the lock is lost.",
        {{"NAME", "the key of the lock"}, command},
        {ttl, wait},
-       run_lock},
+       run_lock,
+       kChangesGroup},
       {"elect",
        "Campaigns to lead the election NAME and publishes a value, or observes the election.",
        {{"NAME", "the key of the election"},
         {"VALUE", "the value to publish to listeners, such as an address", false},
         command},
        {ttl, wait, {"listen", "", "print the value of each new leader"}},
-       run_elect},
+       run_elect,
+       kChangesGroup,
+       {excludes("listen", {"ttl", "wait"}, "a listener does not campaign")}},
   };
 }
 

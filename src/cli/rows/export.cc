@@ -234,9 +234,9 @@ Exit run_export(Session& session, const Arguments& arguments) {
   if (!format) return session.refuse_usage(format.status().message());
   if (arguments.has("snapshot-id")) {
     if (!require_sharded_keyspace(session, "a snapshot")) return Exit::kUsage;
-    if (arguments.has("no-snapshot")) {
-      return session.refuse_usage("give either --snapshot-id or --no-snapshot");
-    }
+  } else if (explain_wildcard(session, prefix)) {
+    // An empty file would look like a finished export of those keys.
+    return Exit::kUsage;
   }
   session.spread_load();
   Exported done;
@@ -276,7 +276,11 @@ Command export_command() {
        {"continue", "", "finish the file of an export that was interrupted"},
        {"no-snapshot", "", "take no snapshot; a key that changes may appear with either value"},
        kSnapshotIdOption},
-      run_export};
+      run_export,
+      kShowsGroup,
+      {excludes("snapshot-id", {"no-snapshot"}),
+       needs("output", {"file"},
+             "it formats the summary; --format chooses the format of the rows")}};
 }
 
 }  // namespace multiraft::cli

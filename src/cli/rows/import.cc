@@ -55,7 +55,7 @@ class ImportMark {
         subject_(std::move(subject)) {}
 
   const MarkFile& file() const { return file_; }
-  /// Nullopt if the mark is for other rows or another place.
+  /// Nullopt if the mark is that of an interrupted import of other rows, or to another place.
   std::optional<Progress> read() const {
     const std::optional<std::string> text = file_.read();
     if (!text) return Progress();
@@ -64,7 +64,8 @@ class ImportMark {
       if (!text->starts_with(head)) continue;
       return Progress{parse_number(text->substr(head.size())).value_or(0), order};
     }
-    return std::nullopt;
+    const std::vector<std::string> words = absl::StrSplit(*text, ' ');
+    return words.at(1) == words.back() ? std::optional(Progress()) : std::nullopt;
   }
   void write(const Progress& progress) const {
     file_.write(head_for(progress.order) + std::to_string(progress.rows));
@@ -209,6 +210,16 @@ class Import {
       if (continues) return session_.refuse_usage(why + ": leave out --continue");
       session_.complain(why + ", so this import cannot be continued after an interruption");
     }
+    // A new cluster at the same endpoints has none of the rows, so this mark names the cluster.
+    const ImportMark finished(path_, checksum_,
+                              std::to_string(total_) + " " + session_.keyspace() + " " +
+                                  endpoints_text() +
+                                  std::string(alive.response.field("Multiraft-Cluster")) + ",");
+    if (continues && total_ > 0 &&
+        finished.read().value_or(ImportMark::Progress()).rows == total_) {
+      session_.complain("this import has already finished; to repeat it, leave out --continue");
+      return report(Exit::kOk, total_, mark);
+    }
     const std::optional<ImportMark::Progress> before =
         continues ? mark.read() : ImportMark::Progress();
     if (!before) {
@@ -226,7 +237,11 @@ class Import {
       }
     }
     const bool has_idempotency = !alive.response.field("Multiraft-Time").empty();
-    return report(write_rows(before->rows, mark, has_idempotency || is_group), before->rows, mark);
+    const Exit exit = write_rows(before->rows, mark, has_idempotency || is_group);
+    // A script that retries with --continue must not overwrite what clients have written since.
+    if (exit == Exit::kOk && continues) finished.write({total_});
+    if (exit == Exit::kOk && !continues) mark.file().remove();
+    return report(exit, before->rows, mark);
   }
 
  private:
@@ -250,7 +265,6 @@ class Import {
                            std::string("the import is not complete") +
                                (can_continue ? ": after you fix the cause, add --continue" : ""));
     }
-    mark.file().remove();
     session_.show_card(
         {{"imported", "imported"}, {"expired", "expired"}, {"done before", "before"}},
         json::object{
@@ -412,7 +426,8 @@ Command import_command() {
            {"encoding", "NAME",
             "the encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},
            {"continue", "", "skip the rows that an interrupted import has written"}},
-          run_import};
+          run_import,
+          kShowsGroup};
 }
 
 }  // namespace multiraft::cli

@@ -386,6 +386,19 @@ TEST_F(TransferTest, RowsBeforeTheLastOfAKey_ExpireWithIt) {
   EXPECT_EQ(take_stored(), (Pairs{{"b", "2"}}));
 }
 
+TEST_F(TransferTest, ImportThatAlwaysContinues_WritesEachFileOnce) {
+  const std::string path = write_file("key,value\na,1\n", "rows.csv");
+  succeed({"import", path, "--continue"});
+  EXPECT_EQ(take_stored(), (Pairs{{"a", "1"}}));
+  EXPECT_THAT(succeed({"import", path, "--continue"}).err, HasSubstr("already finished"));
+  EXPECT_THAT(take_stored(), IsEmpty());
+
+  succeed({"import", write_file("key,value\na,2\n", "rows.csv"), "--continue"});
+  EXPECT_EQ(take_stored(), (Pairs{{"a", "2"}}));
+  succeed({"import", path});
+  EXPECT_EQ(take_stored(), (Pairs{{"a", "2"}}));
+}
+
 /// Imports 3,000 rows with descending keys, from k3999 to k1000.
 class UnsortedImportTest : public TransferTest {
  protected:

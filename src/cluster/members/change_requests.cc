@@ -23,6 +23,10 @@ constexpr int64_t kProposalNs = 10 * env::kSecond;
 std::string_view reason_of(registry::RegistryCode code) {
   if (code == registry::RegistryCode::kMerging) return "merging";
   if (code == registry::RegistryCode::kWrongLocation) return "wrong_location";
+  if (code == registry::RegistryCode::kWrongEpoch) return "wrong_epoch";
+  if (code == registry::RegistryCode::kWrongHead) return "wrong_head";
+  if (code == registry::RegistryCode::kFenceOverlaps) return "fence_overlaps";
+  if (code == registry::RegistryCode::kFenceTakenOver) return "fence_taken_over";
   return code == registry::RegistryCode::kInProgress ? "change_in_progress" : "";
 }
 

@@ -48,6 +48,7 @@ struct Remnants::Refill {
   std::optional<SetAsideStore::Opened> source;
   std::optional<kv::SnapshotDecoder> decoder;
   std::deque<SharedBytes> pieces;
+  bool is_rising = false;  ///< The lost range may have given these keys higher ETags.
   int attempts = 0;
   Callback<void(Status)> done;
 
@@ -82,7 +83,7 @@ struct Remnants::Refill {
     for (const auto& row : rows) {
       load.rows.push_back({row.first, row.second});
       if (load.rows.size() < limits::kTransactionItemsMax && &row != &rows.back()) continue;
-      pieces.push_back(kv::encode_refill(load));
+      pieces.push_back(kv::encode_refill(load, is_rising));
       load.rows.clear();
     }
     return true;
@@ -176,6 +177,7 @@ void Remnants::refill(GroupId range, Callback<void(Status)> done) {
   refilling_.insert(range);
   const auto job = std::make_shared<Refill>();
   job->range = range;
+  job->is_rising = has_feature(view->cluster_version(), Feature::kRisingLoads);
   job->done = std::move(done);
   job->start = record->range->start;
   job->end = record->range->end;

@@ -7,7 +7,9 @@
 namespace multiraft::service {
 
 constexpr CutRequest::Stage last_of(CutRequest::Stage) { return CutRequest::Stage::kRelease; }
-constexpr RangeReport::State last_of(RangeReport::State) { return RangeReport::State::kChanged; }
+constexpr RangeReport::State last_of(RangeReport::State) {
+  return RangeReport::State::kWriteFenced;
+}
 
 template <class Io, MaybeConst<CutRequest::Range> T>
 void fields(Io& io, T& range) {

@@ -256,6 +256,13 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
                    {},
                    service::kTooManyHolds});
     }
+    if (report.state == ReportState::kWriteFenced) {
+      plan_->cause = "a write fence has closed keys of range " + to_string(report.range);
+      return fail({StatusCode::kUnavailable,
+                   plan_->cause + ": retry later, or see multiraftctl fence list",
+                   {},
+                   service::kFenced});
+    }
     std::string_view why = "keeps changing, or a majority of its voters does not respond";
     if (report.state == ReportState::kClosed) why = "is being restored from a backup";
     if (report.state == ReportState::kLocked) why = "has keys that transactions keep locked";

@@ -372,7 +372,7 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
                   engine_.surplus_bytes());
   RangeDescriptor& descriptor = state_->position.descriptor;
   const uint64_t version = descriptor.version;
-  if (commands.empty()) drop_pins_if_recovered(state_->position.index, last_index, descriptor);
+  if (commands.empty()) note_recovery(state_->position.index, last_index, descriptor);
   MR_RETURN_IF_ERROR(applier_.apply(commands, descriptor, rows, results));
   state_->locks->settle();
   if (descriptor.version != version) {

@@ -120,6 +120,7 @@ Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) 
   const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
+  MR_RETURN_IF_ERROR(fenced_status(position.descriptor.fences.blocking_read(key)));
   const CowMap::Entry* entry = rows.of(Space::kData).find(key);
   if (entry == nullptr) return std::optional<KvValue>();
   const StoredValue stored = decode(*entry);
@@ -132,6 +133,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
   const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (!position.descriptor.owns(whole.start, whole.end)) return not_owned_status(group);
+  MR_RETURN_IF_ERROR(whole.check_fences(position.descriptor.fences));
   const PageBeforeLock part(whole,
                             locks->first_change(whole.start, whole.end, whole.reverse, [] {}));
   const ScanRequest& request = part.request();
@@ -167,6 +169,7 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
   const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (!owns_all(position.descriptor, transaction)) return not_owned_status(group);
+  MR_RETURN_IF_ERROR(fenced_status(position.descriptor.fences.blocking(transaction)));
   if (locks->changes_any(transaction, [] {}))
     return Outcome{.code = ResultCode::kLocked, .revision = revision()};
   return run_reads(transaction, revision(),

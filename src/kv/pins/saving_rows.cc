@@ -28,7 +28,7 @@ Status SavingRows::erase_range(std::string_view start, std::string_view end, Rev
   return rows_.erase_range(start, end, at);
 }
 
-/// A load ends with this call. Its rows keep the ETags that they had in the backup.
+/// A load ends with this call. Unless it is a rising one, its rows have their old ETags.
 void SavingRows::forget_changes(Revision at) {
   if (!lowest_loaded_.empty()) {
     MR_COVERAGE("kv: a load marks its span");
@@ -40,7 +40,7 @@ void SavingRows::forget_changes(Revision at) {
 void SavingRows::track_value(std::string_view key, const ValueHead& head) {
   const Revision revision = descriptor_.revision_at(index_);
   const Revision etag = decode_stored(head.view())->revision;
-  if (is_load_) {
+  if (is_load_ && etag < revision) {
     if (lowest_loaded_.empty() || key < lowest_loaded_) lowest_loaded_ = key;
     if (key > highest_loaded_) highest_loaded_ = key;
   } else if (etag < revision) {

@@ -432,7 +432,8 @@ TEST_P(IndexCosts, OldestPagesOnTheDisk_AreReadManyAtATime) {
   restart();
   write(*machine_, 1);
   const Work work = write(*machine_, kKeys / 2);
-  EXPECT_LE(rocksdb::get_perf_context()->iter_seek_count, kKeys / 2 / 80);
+  // Each process has its own seed for the hashes, so the count varies a little.
+  EXPECT_LE(rocksdb::get_perf_context()->iter_seek_count, kKeys / 2 / 50);
   EXPECT_LT(work.bytes_iterated, 40 * kKeys / 2);
 }
 

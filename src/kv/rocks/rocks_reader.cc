@@ -33,6 +33,11 @@ constexpr uint64_t kKeysCountedAtOnce = 10'000;
 constexpr uint64_t kHiddenRowsMax = 10'000;
 constexpr int kScansKeptOffTheWorker = 16;
 
+Status check_readable(GroupId group, const RangeDescriptor& range, std::string_view key) {
+  if (!range.owns(key)) return not_owned_status(group);
+  return range.fences.empty() ? Status::ok() : fenced_status(range.fences.blocking_read(key));
+}
+
 uint64_t memtable_steps() {
   const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
   return counts.next_on_memtable_count + counts.prev_on_memtable_count;
@@ -128,7 +133,7 @@ void RocksState::end_reshape(bool done) {
 }
 
 Status RocksState::check_owner(std::string_view key) const {
-  return !bounded || committed_descriptor()->owns(key) ? Status::ok() : not_owned_status(group);
+  return bounded ? check_readable(group, *committed_descriptor(), key) : Status::ok();
 }
 
 bool RocksState::has_unflushed() {
@@ -259,7 +264,7 @@ Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier ti
   if (extent_count == 1) MR_COVERAGE("kv: read while another state takes the place");
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(tier));
-  if (!view.at().position.descriptor.owns(key)) return not_owned_status(group);
+  MR_RETURN_IF_ERROR(check_readable(group, view.at().position.descriptor, key));
   return read_value(*this, tablet_of_row(view.at(), Space::kData, key), key, view.options(tier));
 }
 
@@ -278,6 +283,7 @@ Result<ScanPage> RocksState::scan(const ScanRequest& whole) const {
   if (!view.at().position.descriptor.owns(whole.start, whole.end)) {
     return not_owned_status(group);
   }
+  MR_RETURN_IF_ERROR(whole.check_fences(view.at().position.descriptor.fences));
   std::vector<StatePosition> extents = extents_of(view.at());
   if (request.reverse) std::reverse(extents.begin(), extents.end());
   SpanScanner scanner(*this, view, request);
@@ -296,6 +302,7 @@ Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) 
   RocksView& view = *taken;
   MR_RETURN_IF_ERROR(view.open(tier));
   if (!owns_all(view.at().position.descriptor, transaction)) return not_owned_status(group);
+  MR_RETURN_IF_ERROR(fenced_status(view.at().position.descriptor.fences.blocking(transaction)));
   if (is_locked)
     return Outcome{.code = ResultCode::kLocked, .revision = view.at().position.revision()};
   return with_rows(*this, view, tier, [&](FindKey find, WalkSpan walk) {

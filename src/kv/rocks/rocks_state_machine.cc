@@ -169,7 +169,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const size_t first_row = batch.rows.size();
   const size_t bytes_before = batch.rows.bytes() + batch.copies.added_bytes();
   const Revision after = descriptor_.revision_at(before);
-  if (commands.empty()) drop_pins_if_recovered(before, last_index, descriptor_);
+  if (commands.empty()) note_recovery(before, last_index, descriptor_);
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
   RocksRows rows(*state_, batch, prefetched_, layout_, neighbour, idempotency_);
@@ -208,11 +208,11 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   state_->applied.position.index = last_index;
   state_->applied.position.term = last_term;
   const RangeDescriptor& before_it = state_->applied.position.descriptor;
-  const bool reshaped = descriptor_.version != before_it.version ||
-                        descriptor_.base != before_it.base || descriptor_.kind != before_it.kind ||
-                        descriptor_.restore != before_it.restore ||
-                        descriptor_.pins != before_it.pins ||
-                        descriptor_.saving_limit_bytes != before_it.saving_limit_bytes;
+  const bool reshaped =
+      descriptor_.version != before_it.version || descriptor_.base != before_it.base ||
+      descriptor_.kind != before_it.kind || descriptor_.restore != before_it.restore ||
+      descriptor_.fences != before_it.fences || descriptor_.pins != before_it.pins ||
+      descriptor_.saving_limit_bytes != before_it.saving_limit_bytes;
   // These change too often to give readers a new descriptor each time.
   const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor ||
                              descriptor_.saved_through != before_it.saved_through ||

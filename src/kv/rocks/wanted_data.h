@@ -68,6 +68,9 @@ void for_each_key(const CommandView& command, const Pins& pins, const Want& want
         }
       }
       return;
+    case CommandKind::kFence:
+      for (const Operation& operation : command.transaction.then) want(operation.key);
+      return;
     case CommandKind::kExpire:
       for (const ExpiringKey& expiring : command.expiring) want(expiring.key);
       return;

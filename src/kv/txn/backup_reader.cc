@@ -57,6 +57,7 @@ class BackupReader final : public SnapshotReader {
 
 RangeDescriptor descriptor_for_backup(RangeDescriptor descriptor) {
   descriptor.restore = {};
+  descriptor.fences = {};
   descriptor.ticket_floor = 0;
   descriptor.pins = {};
   descriptor.marks = {};

@@ -85,6 +85,10 @@ Result<PartRows> select_rows(const PartState& state, std::span<const Selector> s
     if (restore.run && restore.closes_span(selector.start, selector.claim().behind())) {
       part.state = PartRows::State::kRefused;
     }
+    const WriteFences& fences = state.descriptor.fences;
+    MR_RETURN_IF_ERROR(fenced_status(selector.is_span()
+                                         ? fences.blocking_read(selector.start, selector.end)
+                                         : fences.blocking_read(selector.start)));
   }
   if (part.state == PartRows::State::kRead && state.is_locked)
     part.state = PartRows::State::kLocked;

@@ -109,6 +109,9 @@ Result<Outcome> StepRunner::run() {
 Result<Outcome> StepRunner::lock() {
   // A backup is waiting for this range to have no locks, so no new ones are granted.
   if (standing_fence()) return answer(ResultCode::kFenced);
+  if (const uint64_t fence = descriptor_.fences.blocking_locks(step_.part)) {
+    return refusal_by_fence(fence);
+  }
   const bool begins = step_.kind == Step::Kind::kBegin;
   // The revision of the begin entry becomes part of the id. The revisions of the home key only
   // grow, so no id is used twice, and a record that was removed can never come back.
@@ -335,7 +338,9 @@ Result<Outcome> StepRunner::decide() {
   DryRun dry_run(rows_, step_, revision_);
   // A backup may have its view of this range already, and not yet those of the other ranges.
   Result<Outcome> outcome = answer(ResultCode::kFenced);
-  if (!standing_fence()) {
+  if (const uint64_t fence = descriptor_.fences.blocking(step_.part)) {
+    outcome = refusal_by_fence(fence);
+  } else if (!standing_fence()) {
     const Result<bool> is_locked = meets_lock(rows_, step_.part);
     if (!is_locked) return is_locked.status();
     outcome =
@@ -398,6 +403,9 @@ std::optional<Fence> StepRunner::standing_fence() const {
 
 Outcome StepRunner::cut() {
   const std::string& start = descriptor_.start;
+  if (const uint64_t fence = descriptor_.fences.blocking_read(start, descriptor_.end)) {
+    return refusal_by_fence(fence);
+  }
   // The fence is set even if there are locks. It keeps new ones out while these are finished, so
   // that a busy range cannot starve the backup. A retry keeps the fence and its revision.
   if (!standing_fence()) {

@@ -114,6 +114,21 @@ bool take_feed_position(http::Exchange& exchange, ConsumerRequest& request) {
   return hold_bytes(exchange, memory_bytes_of(request.position));
 }
 
+/// The position may come from a node whose registry has a newer epoch than the one here.
+void check_feed_position(http::ExchangePtr exchange, ConsumerRequest request,
+                         void (*then)(http::ExchangePtr, ConsumerRequest)) {
+  service::Service& service = context_of(*exchange).service;
+  const std::string_view named = split_id(request.body.position).value_or(EventId()).history;
+  const bool is_known = named.empty() || named == service.history_of(kFirstRangeGroup);
+  auto check = [exchange = std::move(exchange), request = std::move(request),
+                then](const service::Reply<service::Done>& refreshed) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!refreshed.is_ok()) return send_history_error(*exchange, refreshed.error());
+    if (take_feed_position(*exchange, request)) then(std::move(exchange), std::move(request));
+  };
+  is_known ? check({service::Done{}}) : service.refresh_history(std::move(check));
+}
+
 void take_consumer_request(Call& call, api::ConsumerCall kind,
                            void (*then)(http::ExchangePtr, ConsumerRequest)) {
   ConsumerRequest request{call.caller, {}};
@@ -139,7 +154,7 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
   auto proceed = [request = std::move(request), then](
                      http::ExchangePtr exchange, const keyspace::FeedDefinition& feed) mutable {
     request.feed = feed;
-    if (take_feed_position(*exchange, request)) then(std::move(exchange), std::move(request));
+    check_feed_position(std::move(exchange), std::move(request), then);
   };
   call.context.router.feeds().definition(
       call.caller, feed_name_of(call),

@@ -38,7 +38,7 @@ std::span<const Route> all_routes() {
       "page_token consistency max_staleness min_index";
   constexpr std::string_view kKeyspaceScanQuery =
       "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
-      "page_token consistency max_staleness min_index snapshot";
+      "page_token consistency max_staleness min_index snapshot fence";
   constexpr std::string_view kWatchQuery =
       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm "
       "with_history checkpoint";
@@ -93,8 +93,8 @@ std::span<const Route> all_routes() {
        "204 412 422", "Writes a key of the sharded keyspace", v1_key, Guard::kOneKey},
       {kDelete, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kNone, "key_base64", Body::kNone,
        "204 412 422", "Removes a key of the sharded keyspace", v1_key, Guard::kOneKey},
-      {kGet, "/v1/kv", kReader, kKeyspace, Body::kNone, kKeyspaceScanQuery, Body::kJson, "200 410",
-       "Lists keys and values of the sharded keyspace, page by page", v1_keys},
+      {kGet, "/v1/kv", kReader, kKeyspace, Body::kNone, kKeyspaceScanQuery, Body::kJson,
+       "200 409 410", "Lists keys and values of the sharded keyspace, page by page", v1_keys},
       {kDelete, "/v1/kv", kWriter, kKeyspace, Body::kNone, kRangeQuery, Body::kNone, "204",
        "Removes keys of the sharded keyspace", v1_keys, Guard::kIdempotencyKey},
       {kPost, "/v1/txn", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200 409 422",
@@ -144,6 +144,22 @@ std::span<const Route> all_routes() {
        acknowledge_feed, Guard::kRepeatable},
       {kPost, "/v1/feeds/{feed}/restart", kUser, kHistory, Body::kNone, "", Body::kNone, "204 404",
        "Makes a lost change feed keep changes again", restart_feed, Guard::kRepeatable},
+
+      {kGet, "/v1/fences", kUser, kLists, Body::kNone, "", Body::kJson, "200",
+       "Lists the write fences that the user may see", list_fences},
+      {kPost, "/v1/fences", kWriter, kHistory, Body::kJson, "", Body::kJson, "200 409",
+       "Creates a write fence, which closes some keys to the writes of other clients", create_fence,
+       Guard::kRepeatable},
+      {kGet, "/v1/fences/{fence}", kUser, kLists, Body::kNone, "", Body::kJson, "200 404",
+       "Shows a write fence", show_fence},
+      {kPost, "/v1/fences/{fence}", kWriter, kHistory, Body::kJson, "", Body::kJson, "200 404 409",
+       "Makes a write fence refuse reads too, changes its note, or takes it over", change_fence,
+       Guard::kRepeatable},
+      {kDelete, "/v1/fences/{fence}", kWriter, kHistory, Body::kNone, "holder", Body::kNone,
+       "204 404 409", "Lifts a write fence", lift_fence},
+      {kPost, "/v1/fences/{fence}/writes", kWriter, kHistory, Body::kJsonValues, "", Body::kNone,
+       "204 404 409", "Writes and deletes keys as the holder of a write fence", write_behind_fence,
+       Guard::kRepeatable},
 
       {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
        "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",
@@ -232,6 +248,9 @@ std::span<const Route> all_routes() {
        "Records a step of a restore", update_restore, Guard::kRepeatable},
       {kGet, "/v1/cluster", kMonitor, kLists, Body::kNone, "", Body::kJson, "200",
        "Shows the status of the cluster and of this node", show_cluster},
+      {kPost, "/v1/cluster/epoch", kBackup, kManagement, Body::kJson, "", Body::kNone, "204 409",
+       "Begins an epoch, because the cluster was copied or rewound", begin_epoch,
+       Guard::kRepeatable},
       {kGet, "/v1/nodes", kMonitor, kLists, Body::kNone, "limit page_token", Body::kJson, "200",
        "Lists the nodes of the cluster", list_nodes},
       {kGet, "/v1/nodes/{id}", kMonitor, kManagement, Body::kNone, "", Body::kJson, "200 404",

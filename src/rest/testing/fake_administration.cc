@@ -47,6 +47,9 @@ std::string text_of(const registry::SetFeedConsumer& c) {
 std::string text_of(const registry::ReportBackup& c) { return "report backup " + c.name; }
 std::string text_of(const registry::NoteBackupEvent& c) { return "event of backup " + c.name; }
 std::string text_of(const registry::DeleteBackup& c) { return "delete backup " + c.name; }
+std::string text_of(const registry::BeginEpoch& c) { return "epoch after " + c.previous; }
+std::string text_of(const registry::UpdateFence& c) { return "fence of " + c.holder; }
+std::string text_of(const registry::NoteFirstWrite& /*c*/) { return "first write"; }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
 std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }

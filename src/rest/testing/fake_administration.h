@@ -39,6 +39,10 @@ class FakeAdministration final : public service::Administration {
   /// Has one record, "nightly".
   void list_backups(
       Callback<void(service::Reply<std::vector<service::BackupHealth>>)> done) override;
+  /// Has no fences.
+  void list_fences(Callback<void(service::Reply<service::FenceList>)> done) override {
+    done({service::FenceList{{}, "1"}});
+  }
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
   }

@@ -125,7 +125,7 @@ void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> eve
   http::Response& response = exchange.response;
   response.content_type = "text/event-stream; charset=utf-8";
   // Without the second field nginx holds events back until its buffer is full.
-  response.headers.append("Cache-Control: no-store\r\nX-Accel-Buffering: no\r\n");
+  response.headers.append("Cache-Control: no-store, no-transform\r\nX-Accel-Buffering: no\r\n");
   response.stream = stream_in_turn(exchange, std::move(events));
   if (!state_of(exchange).wants_heartbeats) return;
   response.add_header("Multiraft-Heartbeat", "true");

@@ -124,6 +124,19 @@ bool WatchHandler::take_request(Call& call, service::WatchRequest& request, Hist
   return true;
 }
 
+template <class Then>
+void WatchHandler::await_history(http::ExchangePtr exchange, const History& history, Then then) {
+  if (history.named.empty() || history.named == service_.history_of(history.group)) {
+    return then(std::move(exchange));
+  }
+  service_.refresh_history([exchange = std::move(exchange), then = std::move(then)](
+                               const service::Reply<service::Done>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (reply.is_ok()) return then(std::move(exchange));
+    refuse_watch(*exchange, api::status_problem(reply.error(), NodeId(), /*retry_is_safe=*/true));
+  });
+}
+
 std::optional<std::string> WatchHandler::confirm_history(http::Exchange& exchange,
                                                          const History& history) {
   const std::string name = service_.history_of(history.group);
@@ -150,7 +163,7 @@ void WatchHandler::group(Call& call) {
   if (!last_id.empty() && !api::parse_number(last_id, request.from.emplace().value)) {
     return refuse_watch(*call.exchange, not_an_event_id(call));
   }
-  watch_replica(call, call.path.group, std::move(request), std::move(history));
+  watch_replica(call, call.path.group, std::move(request), history);
 }
 
 void WatchHandler::keys(Call& call) {
@@ -190,8 +203,7 @@ void WatchHandler::keys(Call& call) {
     spec.is_backup = service::acts_as_backup(call.caller, call.head.claims_backup);
     // A checkpoint needs the leaders of all ranges, even if the client accepts redirects.
     call.caller.forwarded = false;
-    return watch_anywhere(std::move(call.exchange), call.caller, std::move(spec),
-                          MergedStream::Form::kCheckpoints, std::move(history));
+    return watch_ranges(call, std::move(spec), MergedStream::Form::kCheckpoints, history);
   }
   const std::optional<service::KeyRange> range = service_.ranges().find(spec.start);
   if (!range) return refuse_watch(exchange, api::no_owner());
@@ -199,7 +211,7 @@ void WatchHandler::keys(Call& call) {
       (range->end.empty() || (!spec.end.empty() && spec.end <= range->end))) {
     exchange.response.add_header("Multiraft-Range",
                                  to_string(range->id) + ";" + std::to_string(range->version));
-    return watch_replica(call, range->id, std::move(request), std::move(history));
+    return watch_replica(call, range->id, std::move(request), history);
   }
   // The index of an answer of one range says nothing about the others.
   if (request.confirm || (request.from && spec.from.empty())) {
@@ -209,24 +221,42 @@ void WatchHandler::keys(Call& call) {
             "\"from_index\" and \"confirm\" are for keys of one range. For several, start the "
             "watch without them and then read the keys; Last-Event-ID continues it"));
   }
-  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec),
-                 MergedStream::Form::kRanges, std::move(history));
+  watch_ranges(call, std::move(spec), MergedStream::Form::kRanges, history);
+}
+
+void WatchHandler::watch_ranges(Call& call, keyspace::WatchSpec spec, MergedStream::Form form,
+                                const History& history) {
+  await_history(std::move(call.exchange), history,
+                [this, caller = call.caller, spec = std::move(spec), form,
+                 history = history](http::ExchangePtr exchange) mutable {
+                  watch_anywhere(std::move(exchange), caller, std::move(spec), form,
+                                 std::move(history));
+                });
 }
 
 void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchRequest request,
-                                 History history) {
+                                 const History& history) {
+  await_history(std::move(call.exchange), history,
+                [this, caller = call.caller, group, request = std::move(request),
+                 history = history](http::ExchangePtr exchange) mutable {
+                  open_replica(std::move(exchange), caller, group, std::move(request),
+                               std::move(history));
+                });
+}
+
+void WatchHandler::open_replica(http::ExchangePtr exchange, const Caller& caller, GroupId group,
+                                service::WatchRequest request, History history) {
   const bool is_range = is_range_group(group);
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, 1, is_range ? GroupId() : group};
   if (request.from) spec.from[spec.start] = *request.from;
-  const bool redirects = state_of(*call.exchange).forwarding == Forwarding::kNone;
+  const bool redirects = state_of(*exchange).forwarding == Forwarding::kNone;
   // A member of an explicit group turns to the others even for a client that accepts redirects.
   const bool asks_others = !is_range || !redirects;
-  Task wake = resumer_of(*call.exchange);
+  Task wake = resumer_of(*exchange);
   service_.watch(
-      call.caller, group, std::move(request), std::move(wake),
-      [this, asks_others, redirects, caller = call.caller, spec = std::move(spec),
-       history = std::move(history),
-       exchange = std::move(call.exchange)](service::Reply<service::WatchAnswer> reply) mutable {
+      caller, group, std::move(request), std::move(wake),
+      [this, asks_others, redirects, caller, spec = std::move(spec), history = std::move(history),
+       exchange = std::move(exchange)](service::Reply<service::WatchAnswer> reply) mutable {
         if (exchange->is_abandoned()) return;
         // A replica that has just moved here has no history yet, and one that is cut off gets no
         // changes. The other members may be better off.

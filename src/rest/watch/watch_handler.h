@@ -41,11 +41,19 @@ class WatchHandler {
   /// after which the client continues, or empty. It loses its history.
   static bool take_request(Call& call, service::WatchRequest& request, History& history,
                            std::string_view& last_id);
+  /// Calls `then` with the exchange when this node can judge the history that the client names.
+  template <class Then>
+  void await_history(http::ExchangePtr exchange, const History& history, Then then);
   /// Call it once the watch is open. Names the history in the response, and returns the prefix for
   /// ids. If the position is from another history, fills in that problem and returns nullopt.
   std::optional<std::string> confirm_history(http::Exchange& exchange, const History& history);
   /// Watches the replica here, or else one on another node.
-  void watch_replica(Call& call, GroupId group, service::WatchRequest request, History history);
+  void watch_replica(Call& call, GroupId group, service::WatchRequest request,
+                     const History& history);
+  void open_replica(http::ExchangePtr exchange, const Caller& caller, GroupId group,
+                    service::WatchRequest request, History history);
+  void watch_ranges(Call& call, keyspace::WatchSpec spec, MergedStream::Form form,
+                    const History& history);
   void watch_anywhere(http::ExchangePtr exchange, const Caller& caller, keyspace::WatchSpec spec,
                       MergedStream::Form form, History history);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/cluster_version.h"
 #include "service/health/names.h"
 
 namespace multiraft::service {
@@ -12,6 +13,10 @@ namespace {
 constexpr uint32_t kFailingSecondsMax = 60;
 /// The procedure for a restore checks health before it starts the new backup.
 constexpr uint32_t kMissingSecondsMax = 3'600;
+/// For a backup without a maximum age. It suits a daily schedule.
+constexpr uint32_t kOverdueSeconds = 26 * 3'600;
+/// An agent exits within 20 seconds of SIGTERM.
+constexpr uint32_t kStoppingSecondsMax = 25;
 
 bool is_overdue(const BackupHealth& backup, uint64_t time_ms, uint32_t max_age_seconds) {
   return max_age_seconds != 0 && backup.seconds_since(time_ms).value_or(0) > max_age_seconds;
@@ -42,7 +47,23 @@ bool has_stale_keys(const BackupHealth& backup) {
          (record.max_age_seconds != 0 && backup.is_in_future(time_ms));
 }
 
-bool has_backup_fault(const BackupHealth& backup, BackupFault fault) {
+/// An agent announces the failure before it tries, because it may be unable to report afterwards.
+bool has_failed_last_point(const BackupHealth& backup) {
+  const registry::BackupChecks& checks = backup.record.checks;
+  return !checks.last_point_error.empty() &&
+         (backup.record.follower.empty() ||
+          is_overdue(backup, checks.last_point_error_ms, kStoppingSecondsMax));
+}
+
+bool is_unverified(const BackupHealth& backup) {
+  const registry::BackupChecks& checks = backup.record.checks;
+  const uint64_t verified_ms = std::max(checks.scrubbed_ms, backup.record.details.verified_ms);
+  return is_overdue(backup, std::max(verified_ms, checks.verify_promised_ms),
+                    checks.verify_max_age_seconds);
+}
+
+/// `newest_ms` is the newest restore point of all backups.
+bool has_backup_fault(const BackupHealth& backup, BackupFault fault, uint64_t newest_ms) {
   const registry::BackupRecord& record = backup.record;
   const registry::BackupDetails& details = record.details;
   const registry::BackupContents& contents = details.contents;
@@ -66,12 +87,24 @@ bool has_backup_fault(const BackupHealth& backup, BackupFault fault) {
              !is_overdue(backup, details.history_lost_ms, contents.keep_seconds);
     case BackupFault::kStale:
       return has_stale_keys(backup);
+    case BackupFault::kOverdue:
+      // A single backup before an upgrade may grow old beside a continuous one.
+      return record.max_age_seconds == 0 && record.restore_point_ms == newest_ms &&
+             is_overdue(backup, newest_ms, kOverdueSeconds);
     case BackupFault::kBaseStale:
       return is_overdue(backup, contents.base_ms, contents.base_max_age_seconds);
     case BackupFault::kGroupsStale:
       return !contents.groups.empty() && is_part_overdue(backup, contents.groups.front());
     case BackupFault::kUsersStale:
       return contents.users && is_part_overdue(backup, *contents.users);
+    case BackupFault::kOtherHistory:
+      return record.checks.is_of_other_history;
+    case BackupFault::kLastPointFailed:
+      return has_failed_last_point(backup);
+    case BackupFault::kUnverified:
+      return is_unverified(backup);
+    case BackupFault::kAgentOld:
+      return record.checks.is_agent_old && !record.follower.empty();
   }
   return false;
 }
@@ -106,10 +139,19 @@ std::string backup_remark(const BackupHealth& backup, BackupFault fault) {
       return record.details.verify_error;
     case BackupFault::kInFuture:
     case BackupFault::kHistoryLost:
+    case BackupFault::kAgentOld:
       return record.location;
+    case BackupFault::kOtherHistory:
+      return "epoch " + record.checks.epoch + " in " + record.location;
+    case BackupFault::kLastPointFailed:
+      return record.checks.last_point_error;
+    case BackupFault::kUnverified:
+      return "not within " + std::to_string(record.checks.verify_max_age_seconds) + " s";
     case BackupFault::kStale:
       if (record.restore_point_ms == 0) return "no restore point yet";
       return backup.age_seconds ? older_than(record.max_age_seconds) : "dated in the future";
+    case BackupFault::kOverdue:
+      return "older than 26 hours";
     case BackupFault::kBaseStale:
       return older_than(contents.base_max_age_seconds);
     case BackupFault::kGroupsStale:
@@ -166,6 +208,29 @@ Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
               "Check that these groups are available. " + read_log, status};
     case BackupFault::kUsersStale:
       return {code, "backups whose copy of the users is overdue", read_log, status};
+    case BackupFault::kOtherHistory:
+      return {code, "backups of the history before this cluster was copied or rewound",
+              "If this cluster replaces the original one, start multiraftctl backup follow with "
+              "--adopt-epoch and the epoch from multiraftctl cluster status. If it is a copy, stop "
+              "its agent, give that a new location, and then delete this record",
+              "multiraftctl backup forget " + name};
+    case BackupFault::kLastPointFailed:
+      return {code, "backups whose agent has stopped without saving the last writes",
+              "Keep this cluster running, and start multiraftctl backup follow again. Then",
+              "multiraftctl backup now --point --wait " + name};
+    case BackupFault::kUnverified:
+      return {code, "backups whose files have not been verified in time",
+              "Check that multiraftctl backup follow is running and can read its location. To "
+              "verify all files now",
+              "multiraftctl --endpoints ENDPOINTS backup verify LOCATION"};
+    case BackupFault::kOverdue:
+      return {code, "the newest backup of this cluster is overdue",
+              "Check the job that runs it. If it runs less often than daily, give it a --max-age",
+              "multiraftctl backup save LOCATION"};
+    case BackupFault::kAgentOld:
+      return {code, "backups whose agent is older than the cluster, and so omits newer checks",
+              "Restart multiraftctl backup follow with the version of the nodes. For details",
+              status};
     case BackupFault::kStale:
       break;
   }
@@ -180,9 +245,11 @@ Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
 
 ProblemCode code_of(BackupFault fault) {
   static constexpr ProblemCode kCodes[] = {
-      "backup_missing",       "backup_unreachable",  "backup_failing", "backup_in_future",
-      "backup_verify_failed", "backup_history_lost", "backup_stale",   "backup_base_stale",
-      "backup_groups_stale",  "backup_users_stale"};
+      "backup_missing",           "backup_other_history", "backup_unreachable",
+      "backup_failing",           "backup_in_future",     "backup_verify_failed",
+      "backup_history_lost",      "backup_stale",         "backup_overdue",
+      "backup_base_stale",        "backup_groups_stale",  "backup_users_stale",
+      "backup_last_point_failed", "backup_unverified",    "backup_agent_old"};
   static_assert(std::size(kCodes) == std::size(kBackupFaults));
   return kCodes[static_cast<size_t>(fault)];
 }
@@ -190,12 +257,26 @@ ProblemCode code_of(BackupFault fault) {
 std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, uint64_t now_ms) {
   std::vector<BackupHealth> backups;
   backups.reserve(records.size());
+  uint64_t newest_ms = 0;
+  for (const auto& record : records) newest_ms = std::max(newest_ms, record.restore_point_ms);
   for (const registry::BackupRecord& record : records) {
     BackupHealth& backup = backups.emplace_back(BackupHealth{.record = record, .now_ms = now_ms});
     backup.age_seconds = backup.seconds_since(record.restore_point_ms);
     for (const BackupFault fault : kBackupFaults) {
-      if (has_backup_fault(backup, fault)) backup.faults.push_back(fault);
+      if (has_backup_fault(backup, fault, newest_ms)) backup.faults.push_back(fault);
     }
+  }
+  return backups;
+}
+
+std::vector<BackupHealth> describe_backups(const registry::RegistryView& view, uint64_t now_ms) {
+  std::vector<BackupHealth> backups = assess_backups(*view.backups(), now_ms);
+  const bool has_checks = has_feature(view.cluster_version(), Feature::kBackupChecks);
+  const uint64_t access_digest = has_checks ? registry::access_digest(view) : 0;
+  for (BackupHealth& backup : backups) {
+    backup.is_detailed = has_feature(view.cluster_version(), Feature::kBackupDetails);
+    if (has_checks) backup.cluster_epoch = view.epoch();
+    backup.access_digest = access_digest;
   }
   return backups;
 }
@@ -203,7 +284,8 @@ std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, u
 void add_backup_problems(const std::vector<BackupHealth>& backups, std::vector<Problem>& problems) {
   for (const BackupFault fault : kBackupFaults) {
     NameList names;
-    bool is_notice = fault == BackupFault::kMissing;
+    bool is_notice = fault == BackupFault::kMissing || fault == BackupFault::kOverdue ||
+                     fault == BackupFault::kAgentOld;
     for (const BackupHealth& backup : backups) {
       if (!backup.has(fault)) continue;
       names.add(backup.record.name, " (" + backup_remark(backup, fault) + ")");

@@ -66,6 +66,32 @@ class BackupHealthTest : public ::testing::Test {
   registry::BackupTable backups_;
 };
 
+TEST_F(BackupHealthTest, LastPoint_IsReportedOnlyOnceTheAgentHasHadItsTime) {
+  backups_.at(0).checks.last_point_error = "stopping";
+  backups_.at(0).checks.last_point_error_ms = now_ms_;
+  EXPECT_TRUE(codes().empty());
+  now_ms_ += kMinuteMs;
+  EXPECT_THAT(codes(), ElementsAre("backup_last_point_failed"));
+}
+
+TEST_F(BackupHealthTest, Verification_IsOverdueFromTheFirstPromise) {
+  registry::BackupChecks& checks = backups_.at(0).checks;
+  checks = {.verify_max_age_seconds = 60, .verify_promised_ms = now_ms_};
+  now_ms_ += 2 * kMinuteMs;
+  EXPECT_THAT(codes(), ElementsAre("backup_unverified"));
+  checks.scrubbed_ms = now_ms_ - kMinuteMs;
+  EXPECT_TRUE(codes().empty());
+}
+
+TEST_F(BackupHealthTest, SavedBackup_IsOverdueOnlyWithoutANewerOne) {
+  const registry::ReportBackup saved{
+      .name = "save", .restore_point_ms = now_ms_ - 27 * kHourMs, .now_ms = now_ms_};
+  ASSERT_TRUE(apply_to(backups_, saved).is_ok());
+  EXPECT_TRUE(codes().empty());
+  backups_.erase(backups_.begin());
+  EXPECT_THAT(codes(), ElementsAre("backup_overdue"));
+}
+
 TEST_F(BackupHealthTest, FreshKeys_HideNoOverduePart) {
   report({.users_ms = now_ms_ + 1,
           .groups = {{{GroupId(7), now_ms_ + 2}, {GroupId(8), now_ms_ - kMinuteMs}}}});

@@ -74,7 +74,8 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
                "multiraftctl feed show " + lagging.first()});
   add_problem(problems, lost_backups,
               {"feed_lost", "feeds of continuous backups that have lost changes",
-               "Start or repair `multiraftctl backup follow`, which then saves a new base. Earlier "
+               "Start or repair `multiraftctl backup follow`, which then saves a new base. If "
+               "health also reports backup_other_history, follow that advice first. Earlier "
                "restore points remain valid. If you have given up the backup, run `multiraftctl "
                "backup forget`. To see the newest restore points",
                "multiraftctl backup status"});

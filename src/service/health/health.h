@@ -11,6 +11,7 @@
 #include "multiraft/types.h"
 #include "nodes/history_report.h"
 #include "registry/backup.h"
+#include "registry/epoch.h"
 #include "service/health/problem.h"
 
 namespace multiraft::service {
@@ -42,15 +43,20 @@ struct FeedHealth {
 /// Each has a problem code, which backup_health.h gives.
 enum class BackupFault : uint8_t {
   kMissing,
+  kOtherHistory,
   kUnreachable,
   kFailing,
   kInFuture,
   kVerifyFailed,
   kHistoryLost,
   kStale,
+  kOverdue,
   kBaseStale,
   kGroupsStale,
   kUsersStale,
+  kLastPointFailed,
+  kUnverified,
+  kAgentOld,
 };
 
 struct BackupHealth {
@@ -59,6 +65,9 @@ struct BackupHealth {
   uint64_t now_ms = 0;                       ///< When it was assessed.
   std::vector<BackupFault> faults = {};
   bool is_detailed = true;  ///< False if the cluster version is too low for the record's details.
+  /// What the agent compares with its location. Absent below cluster version 7.
+  std::optional<registry::Epoch> cluster_epoch = {};
+  uint64_t access_digest = 0;
 
   bool has(BackupFault fault) const { return std::ranges::find(faults, fault) != faults.end(); }
   /// The times come from the clocks of other nodes, which may be a little ahead.

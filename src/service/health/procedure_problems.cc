@@ -16,6 +16,25 @@ void add_unfinished_restore(const registry::RegistryView& view, std::vector<Prob
                       "multiraftctl backup restore DIR --continue", /*is_outage=*/true});
 }
 
+/// Not an outage, because the other keys are served.
+void add_write_fences(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  for (const registry::FenceRecord& fence : view.fences().fences) {
+    constexpr std::string_view kEffects[] = {
+        " refuses writes to its keys",
+        " refuses reads and writes of its keys, which may be half changed, and stops the restore "
+        "points of continuous backups",
+        " has not been lifted in all of its ranges"};
+    std::string summary = "write fence " + std::to_string(fence.id);
+    summary += kEffects[static_cast<size_t>(fence.phase)];
+    if (!fence.note.empty()) summary += " (" + fence.note + ")";
+    std::ranges::replace(summary, '\n', ' ');
+    problems.push_back({"write_fence", std::move(summary),
+                        "Wait if its command is still running. If that was interrupted, finish or "
+                        "lift the fence as shown by",
+                        "multiraftctl fence list"});
+  }
+}
+
 void add_restoring_stores(const registry::RegistryView& view, std::vector<Problem>& problems) {
   NameList stores;
   for (const auto& [port, id] : *view.stores()) {
@@ -100,6 +119,7 @@ void add_held_version(const registry::RegistryView& view, std::vector<Problem>& 
 void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
                             std::vector<Problem>& problems) {
   add_unfinished_restore(view, problems);
+  add_write_fences(view, problems);
   add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
   add_drained_nodes(view, problems);

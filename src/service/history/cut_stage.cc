@@ -13,6 +13,7 @@
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
 #include "kv/txn/txn_table.h"
+#include "service/fence_gate.h"
 #include "service/history/write_holds.h"
 #include "service/node_service.h"
 #include "service/watch/changed_since.h"
@@ -147,6 +148,13 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
                                    RangeReport& report) {
     if (request_->feed != 0) describe_feed(reader, range, report);
     if (range.restore.closes_span(report.start, report.end)) return CutState::kClosed;
+    if (const uint64_t fence = range.fences.blocking_read(report.start, report.end)) {
+      // If the fence has ended, the next attempt finds it gone.
+      executor_.post([&context = context_, &executor = executor_, id = report.range, fence] {
+        meet_fence(context, executor, id, fence, [](const Error&) {});
+      });
+      return CutState::kWriteFenced;
+    }
     if (request_->stage == CutStage::kSurvey) return survey(replica, reader, report);
     if (request_->stage == CutStage::kCheck) return check(open, replica, reader, report);
     if (!open.awaited) {

@@ -66,11 +66,12 @@ struct RangeReport {
     kFollows,  ///< The replica does not lead.
     kIdle,     ///< It hibernates without locks, so it needs no hold.
     kReady,
-    kLocked,    ///< Transactions are changing keys of the span.
-    kStuck,     ///< An earlier cut has tried in vain to end one of them.
-    kClosed,    ///< A restore has closed keys of the span.
-    kNoBudget,  ///< Holds have delayed its writes for as long as they may.
-    kChanged,   ///< The span or the range has changed, or the stage took too long.
+    kLocked,       ///< Transactions are changing keys of the span.
+    kStuck,        ///< An earlier cut has tried in vain to end one of them.
+    kClosed,       ///< A restore has closed keys of the span.
+    kNoBudget,     ///< Holds have delayed its writes for as long as they may.
+    kChanged,      ///< The span or the range has changed, or the stage took too long.
+    kWriteFenced,  ///< The holder of a write fence may have changed half of its keys.
   };
 
   GroupId range;

@@ -487,10 +487,21 @@ void LockQueue::expect_news(Range& range) {
                        })));
   }
   if (std::exchange(ticks_, true)) return;
-  executor_.run_at(clock_.now() + kLockTickNs, if_alive(lifetime_, [this] {
-                     ticks_ = false;
-                     for (auto& entry : ranges_) look_soon(entry.second, /*is_news=*/true);
-                   }));
+  executor_.run_at(clock_.now() + kLockTickNs, if_alive(lifetime_, [this] { tick(); }));
+}
+
+/// A turn that waits at a former leader holds nobody back, so its keys might never be free.
+void LockQueue::tick() {
+  ticks_ = false;
+  for (auto& [group, range] : ranges_) {
+    look_soon(range, /*is_news=*/true);
+    if (!has_other_leader_ || !has_other_leader_(group)) continue;
+    for (Place next = range.entries.begin(); next != range.entries.end();) {
+      const Place place = next++;
+      if (!place->keys || place->state == Entry::State::kGranted) continue;
+      refuse(range, place, {StatusCode::kWrongNode, "another node leads"});
+    }
+  }
 }
 
 }  // namespace multiraft::service

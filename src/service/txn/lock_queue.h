@@ -43,11 +43,14 @@ class LockQueue {
   using Written = Callback<void(host::WriteResult)>;
   using Selectors = std::shared_ptr<const std::vector<kv::Selector>>;
   /// Gets the id of the turn; 0 for a reservation whose tenant has wasted its share.
+  /// kWrongNode: another node has become the leader meanwhile.
   using Granted = Callback<void(Result<uint64_t>)>;
   /// Calls back on this thread, and never during the call.
   using Propose = std::function<void(const admission::Account&, GroupId, SharedBytes, Written)>;
   /// Whether a coordinator has been found silent or restarted since one of its steps arrived.
   using HasFailed = std::function<bool(NodeId, env::MonotonicTime since)>;
+  /// Whether another node is known to lead the group. It is called in a task of its own.
+  using HasOtherLeader = std::function<bool(GroupId)>;
 
   struct WriteOptions {
     uint64_t reservation;  ///< It ends, and the command takes its place. 0: there is none.
@@ -63,12 +66,14 @@ class LockQueue {
 
   /// Unless null, `reservations` counts those of this queue, and must outlive it.
   LockQueue(env::Executor& executor, env::Clock& clock, std::shared_ptr<const LockBudget> locks,
-            Propose propose, HasFailed has_failed, std::atomic<size_t>* reservations = nullptr)
+            Propose propose, HasFailed has_failed, std::atomic<size_t>* reservations = nullptr,
+            HasOtherLeader has_other_leader = nullptr)
       : executor_(executor),
         clock_(clock),
         locks_(std::move(locks)),
         propose_(std::move(propose)),
         has_failed_(std::move(has_failed)),
+        has_other_leader_(std::move(has_other_leader)),
         reservations_(reservations) {}
 
   /// Proposes the command when it holds its keys. Only a step that must not wait, or a kLock that
@@ -181,12 +186,14 @@ class LockQueue {
   void cover_reserved(Range& range, const Entry& entry, bool adds);
   void remove(Range& range, Place place);
   void expect_news(Range& range);
+  void tick();
 
   env::Executor& executor_;
   env::Clock& clock_;
   const std::shared_ptr<const LockBudget> locks_;
   const Propose propose_;
   const HasFailed has_failed_;
+  const HasOtherLeader has_other_leader_;
   std::atomic<size_t>* const reservations_;
   std::map<GroupId, Range> ranges_;
   WasteShares waste_;

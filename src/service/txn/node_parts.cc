@@ -64,8 +64,11 @@ void NodeService::take_turn(const Account& account, GroupId range, Selectors key
           }
         });
       }
-      LockQueue::Granted read = [this, account, range, options,
+      LockQueue::Granted read = [this, account, range, keys, reservation, options,
                                  done = std::move(done)](Result<uint64_t> turn) mutable {
+        if (turn.status().code() == StatusCode::kWrongNode) {
+          return take_turn(account, range, keys, reservation, std::move(done));
+        }
         if (!turn) return done(refused_permit(turn.status()), 0);
         permit(patience_of(account), range, *options,
                [id = *turn, done = std::move(done)](host::ReadPermit later) mutable {

@@ -88,6 +88,7 @@ class SharedQueueTest : public ::testing::Test {
   std::map<char, kv::Outcome> outcomes_;
   std::map<char, uint64_t> turns_;
   size_t entries_ = 0;
+  bool has_other_leader_ = false;
   env::SimEnvironment env_;
   std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
   kv::TxnTables tables_;
@@ -95,7 +96,9 @@ class SharedQueueTest : public ::testing::Test {
                                       {nullptr, nullptr, &tables_}};
   const GroupId range_ = ranges_.id_of("k");
   LockQueue queue_{
-      *executor_, env_.clock(), std::make_shared<LockBudget>(tables_, limits::kMiB),
+      *executor_,
+      env_.clock(),
+      std::make_shared<LockBudget>(tables_, limits::kMiB),
       [this](const admission::Account&, GroupId, SharedBytes command, LockQueue::Written done) {
         EXPECT_TRUE(queue_.admits(range_, command));
         executor_->run_at(env_.clock().now() + env::kMillisecond + static_cast<int64_t>(++entries_),
@@ -105,9 +108,20 @@ class SharedQueueTest : public ::testing::Test {
                             done(result);
                           });
       },
-      [](NodeId, env::MonotonicTime) { return false; }};
+      [](NodeId, env::MonotonicTime) { return false; },
+      nullptr,
+      [this](GroupId) { return has_other_leader_; }};
   const admission::Account account_ = admission::testing::new_account();
 };
+
+TEST_F(SharedQueueTest, WaitingTurn_LeavesAFormerLeader) {
+  lock('a', LockMode::kWrite);
+  EXPECT_EQ(next(), "a");
+  reserve('b');
+  EXPECT_EQ(next(100), "");
+  has_other_leader_ = true;
+  EXPECT_EQ(next(100), "-");
+}
 
 TEST_F(SharedQueueTest, CompatibleNeighbours_GoTogether_ButPassNoWaiter) {
   for (const char name : {'a', 'b'}) lock(name, LockMode::kRead);

@@ -6,6 +6,7 @@
 
 #include "base/small_limits.h"
 #include "kv/command.h"
+#include "kv/txn/claim.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -30,6 +31,13 @@ class CopyCounter {
 
   void count_command(const kv::CommandView& command) {
     if (command.kind == kv::CommandKind::kDeleteRange) count_span(command.key, command.end);
+    if (command.kind == kv::CommandKind::kFence) {
+      // Its puts pass on a full disk too, and get() would be refused.
+      for (const kv::Operation& write : command.transaction.then) {
+        count_span(write.key, kv::key_after(write.key));
+      }
+      return;
+    }
     if (command.kind == kv::CommandKind::kDelete) {
       const kv::Condition& condition = command.options.condition;
       count_key(command.key, [&](const kv::KvValue& value) {
@@ -131,6 +139,7 @@ std::optional<SharedBytes> as_deletion(std::string_view command) {
   if (view.stamp && (view.stamp->only_looks_up || view.stamp->sweeps)) return std::nullopt;
   const bool deletes = view.kind == kv::CommandKind::kDelete ||
                        view.kind == kv::CommandKind::kDeleteRange || !view.expiring.empty() ||
+                       (view.kind == kv::CommandKind::kFence && view.transaction.writes()) ||
                        std::ranges::any_of(view.transaction.then, is_delete) ||
                        std::ranges::any_of(view.transaction.otherwise, is_delete);
   if (!deletes) return std::nullopt;

@@ -424,9 +424,9 @@ TEST_F(PinKeeperTest, RestoredCopy_LosesAllPins_BeforeItsRevisionsAreRaised) {
   const kv::Pin feed = create_feed('a');
   create_snapshot(3'600);
   bool is_raised = false;
-  const RevisionRaiser raiser(
-      hosts_->host(0), hosts_->machine(0).clock(),
-      {1'800'000'000'000, [] { return true; }, [](auto...) {}, [&is_raised] { is_raised = true; }});
+  const RevisionRaiser raiser(hosts_->host(0), hosts_->machine(0).clock(),
+                              {1'800'000'000'000, [](GroupId) { return false; }, [](auto...) {},
+                               [&is_raised] { is_raised = true; }});
   ASSERT_TRUE(hosts_->until([&] { return is_raised; }));
   EXPECT_TRUE(state().pins.empty());
   EXPECT_GT(overwrite("a", 1), kv::revision_by_clock(1'800'000'000'000));

@@ -94,6 +94,11 @@ def overwrite_many_keys(client: Client) -> Http:
     return Http("POST", "/v1/txn", {"then": [put(f"{PINNED_PREFIX}{n}") for n in range(1000)]})
 
 
+def write_as_former_holder(client: Client) -> Http:
+    writes = [{"key": f"{PINNED_PREFIX}{n}", "value": "v" * 1000} for n in range(1000)]
+    return Http("POST", "/v1/fences/1/writes", {"token": "1", "writes": writes})
+
+
 def with_position(path: str, client: Client) -> Http:
     return Http("POST", path, {"position": snapshot(client)["position"]})
 
@@ -174,6 +179,20 @@ CASES: dict[str, Case] = {
     "GET /v1/feeds/{feed}": Fixed(
         "it reads one record, and the last reports of the nodes",
         lambda c: Http("GET", "/v1/feeds/missing"), expected=("404",)),
+    "POST /v1/fences": Fixed(
+        "its body is small, and it sends one command to each range of one of at most 16 fences"),
+    "POST /v1/fences/{fence}": Fixed(
+        "its body is small, and it sends one command to each range of one of at most 16 fences",
+        lambda c: Http("POST", "/v1/fences/1", {"holder": "missing"}), expected=("404",)),
+    "DELETE /v1/fences/{fence}": Fixed(
+        "it sends one command to each range of one of at most 16 fences",
+        lambda c: Http("DELETE", "/v1/fences/1?holder=missing"), expected=("404",)),
+    "GET /v1/fences": Fixed("it lists at most 16 records", lambda c: Http("GET", "/v1/fences")),
+    "GET /v1/fences/{fence}": Fixed(
+        "it reads one record", lambda c: Http("GET", "/v1/fences/1"), expected=("404",)),
+    "POST /v1/fences/{fence}/writes": [
+        Shape("many keys of a former holder", write_as_former_holder, 100, expected=("409",)),
+    ],
     "PUT /v1/backups/{backup}": Fixed(
         "its body is small, and it changes one of at most 64 records of the registry",
         lambda c: Http("PUT", "/v1/backups/flooded", {"location": "l" * 2048})),

@@ -131,6 +131,8 @@ RANGE_CASES: dict[str, Case] = {
         sample("POST", "/v1/restores", {"action": "abandon", "run": "2"}),
         expected=("409",),
     ),
+    "POST /v1/cluster/epoch": Fixed(
+        ONE_CHANGE, sample("POST", "/v1/cluster/epoch", {"previous": "9-0"}), expected=("409",)),
     "GET /v1/placement": listing("/v1/placement", many_ranges),
     "PUT /v1/placement": Fixed(ONE_CHANGE, sample("PUT", "/v1/placement", {"paused": True})),
     "GET /v1/placement/rules": listing("/v1/placement/rules", many_rules),

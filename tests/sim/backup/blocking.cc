@@ -11,9 +11,7 @@
 
 #include "base/assert.h"
 #include "scheduler.h"
-
-#define MR_WRAPS(symbol) asm("__wrap_" symbol)
-#define MR_REAL(symbol) asm("__real_" symbol)
+#include "wrapping.h"
 
 namespace multiraft::backup_sim {
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/key_span.h"
 #include "history.h"
 #include "registry/registry.h"
 
@@ -16,13 +17,19 @@ namespace multiraft::backup_sim {
 
 /// Keys with their rows, which include the revisions.
 using Rows = std::map<std::string, std::string>;
-using UserNames = std::set<std::string>;
+/// "user NAME", "token ID of NAME" and "revoked FINGERPRINT".
+using Access = std::set<std::string>;
+Access access_of(const registry::RegistryView& view);
+/// The keys of a span with their values alone.
+Rows values_in(const Rows& rows, const backup::KeySpan& span);
 
 struct Contents {
   Rows keys;
   std::map<GroupId, Rows> groups;
-  UserNames users;
+  Access access;
 };
+
+using Writes = std::map<std::string, std::optional<std::string>>;
 
 /// An event of the feed, without its position.
 struct FeedEvent {
@@ -35,18 +42,31 @@ class Cluster {
   /// It begins as a new cluster does, with one empty range.
   Cluster(const Scheduler& scheduler, ClusterId id);
 
-  // -- What applications and operators do. No change leads to a state that existed before.
+  /// A copy of the state directories. It shares the history so far, and its values get this label.
+  Cluster copy(std::string label);
+  /// The nodes start from these directories, with or without -restored_at.
+  void start_from_copy(bool has_flag, Prng& random);
+
+  // -- What applications and operators do. No write leads to a state that existed before.
   void populate(Prng& random);
+  /// A transaction on several keys of one prefix. It does nothing if it meets a fence.
   void write_keys(Prng& random);
   void write_group(Prng& random);
-  void replace_user();
+  void change_access(Prng& random);
   void create_or_delete_group(Prng& random);
 
   // -- What the API does.
   registry::RegistryOutcome apply(const registry::RegistryCommand& command);
   registry::RegistryOutcome create_group(GroupId id, std::optional<registry::StoreRecord> store);
   void split(const std::string& key);
-  void put_user(const std::string& name);
+  /// A command's write at one revision. A key without a value is deleted.
+  void write_for_command(const Writes& writes);
+  /// Makes the available ranges enforce what the registry says, and tells it of those that do.
+  void settle_fences();
+  /// The fence that a range enforces on some of these keys, if it has reached that phase.
+  const registry::FenceRecord* fence_on(const backup::KeySpan& keys,
+                                        registry::FencePhase phase) const;
+  bool is_available(const backup::KeySpan& keys) const;
   void load(GroupId group, const Rows& rows);
   /// The body of GET /v1/groups/{id}/backup. A range is read at `revision`.
   std::string backup_of(GroupId id, uint64_t revision);
@@ -58,7 +78,9 @@ class Cluster {
   const std::vector<FeedEvent>& events_of(uint64_t revision) const { return events_.at(revision); }
   /// A group has no value while it does not exist.
   const std::map<GroupId, History<std::optional<Rows>>>& groups() const { return groups_; }
-  const History<UserNames>& users() const { return users_; }
+  const History<Access>& access() const { return access_; }
+  /// The revisions of write_for_command(), in order.
+  const std::vector<uint64_t>& command_revisions() const { return command_revisions_; }
 
   struct Feed {
     bool is_compact = false;
@@ -77,17 +99,25 @@ class Cluster {
   std::set<GroupId> unavailable;
   /// Of each request. One that fails may have been applied nevertheless.
   double failure_chance = 0;
+  /// A request that writes through a fence fails after so many more writes, once.
+  std::optional<uint64_t> writes_until_failure;
   /// The first request that this model does not understand.
   std::string unknown_request;
 
  private:
+  void commit(const Writes& writes, Rows rows, std::vector<FeedEvent> events);
+  std::vector<registry::RangeEntry> ranges_of(const backup::KeySpan& keys) const;
+
   const Scheduler& scheduler_;
+  std::string label_;  ///< Begins each value, so that no two clusters have the same one.
   registry::Registry registry_;
   uint64_t registry_index_ = 1;
   History<Rows> keys_;
   std::map<uint64_t, std::vector<FeedEvent>> events_;
   std::map<GroupId, History<std::optional<Rows>>> groups_;
-  History<UserNames> users_;
+  History<Access> access_;
+  std::vector<uint64_t> command_revisions_;
+  std::map<GroupId, std::vector<registry::FenceRecord>> enforced_fences_;
 };
 
 }  // namespace multiraft::backup_sim

@@ -1,6 +1,5 @@
 #include "cluster_api.h"
 
-#include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_split.h>
 
@@ -10,14 +9,14 @@
 
 #include "api/backup_json.h"
 #include "backup/restore_json.h"
-#include "base/assert.h"
 #include "base/base64.h"
 #include "base/range_groups.h"
 #include "continuous/times.h"
-#include "http/uri.h"
+#include "key_api.h"
 #include "kv/command.h"
 #include "responses/json_fields.h"
 #include "responses/writer.h"
+#include "route.h"
 #include "service/health/backup_health.h"
 
 namespace multiraft::backup_sim {
@@ -30,47 +29,14 @@ using responses::text_in;
 
 constexpr int64_t kHeartbeatNs = 10 * kSecond;
 
-Response respond(int status, std::string body = {}) {
-  return {status, {}, std::move(body), "node:9001"};
-}
-Response respond_with(const json::value& document) {
-  return respond(200, json::serialize(document));
-}
-Response problem(int status, const std::string& code, const std::string& detail = "refused") {
-  Response response = respond(status, json::serialize(json::object{
-                                          {"status", status}, {"code", code}, {"detail", detail}}));
-  response.fields.push_back({"Content-Type", "application/problem+json"});
-  return response;
-}
-Response respond_to(const registry::RegistryOutcome& outcome, int status) {
-  if (outcome.is_ok()) return respond(status);
-  if (outcome.code == registry::RegistryCode::kInvalid) {
-    return problem(400, "bad_request", outcome.text);
-  }
-  const bool is_elsewhere = outcome.code == registry::RegistryCode::kWrongLocation;
-  return problem(409, is_elsewhere ? "wrong_location" : "conflict", outcome.text);
-}
-
-uint64_t leading_number(const std::string& text) {
-  uint64_t number = 0;
-  const std::string digits = text.substr(0, text.find_first_not_of("0123456789"));
-  return absl::SimpleAtoi(digits, &number) ? number : 0;
-}
-
-/// One request. Its methods return nothing for a route that they do not know.
-class Handler {
+/// Its methods return nothing for a route that they do not know.
+class Handler : private Route {
  public:
-  Handler(Cluster& cluster, int64_t now_ns, const client::Request& request)
-      : cluster_(cluster), now_ns_(now_ns), request_(request) {
-    const size_t mark = request.target.find('?');
-    path_ = absl::StrSplit(request.target.substr(0, mark), '/');
-    path_.resize(std::max<size_t>(path_.size(), 5));
-    if (mark != std::string::npos) query_ = "&" + request.target.substr(mark + 1);
-    if (collection() != "backups") body_ = responses::parse_json(request.body);
-  }
+  Handler(Cluster& cluster, int64_t now_ns, const client::Request& whole)
+      : Route(whole), cluster_(cluster), now_ns_(now_ns) {}
 
   std::optional<Response> run() {
-    if (path_[1] == "livez") {
+    if (path[1] == "livez") {
       Response alive = respond(200);
       alive.fields.push_back({"Multiraft-Time", std::to_string(cluster_.clock.now_ms())});
       return alive;
@@ -81,43 +47,88 @@ class Handler {
     if (collection() == "groups") return name().empty() ? serve_group_list() : serve_group();
     if (collection() == "ranges") return serve_ranges();
     if (collection() == "restores") return serve_restores();
+    if (collection() == "auth") return serve_access();
+    if (collection() == "fences") return serve_fences(cluster_, *this);
+    if (collection() == "kv" || collection() == "txn") return serve_keys(cluster_, *this);
     return serve_cluster();
   }
 
  private:
-  const std::string& collection() const { return path_[2]; }
-  const std::string& name() const { return path_[3]; }
-  bool is(std::string_view method, std::string_view action = "") const {
-    return request_.method == method && path_[4] == action;
+  bool is_keyspace_available() const { return cluster_.is_available({}); }
+
+  std::optional<Response> serve_access() {
+    if (name() == "whoami") return respond(200, R"({"security":"off"})");
+    if (name() == "users") return path[4].empty() ? list_users() : serve_user(path[4]);
+    if (name() != "revocations") return std::nullopt;
+    if (request.method == "PUT")
+      return respond_to(cluster_.apply(registry::RevokeKey{{path[4]}}), 200);
+    json::array revocations;
+    for (const registry::Revocation& each : cluster_.view().keys()->revoked) {
+      revocations.push_back(json::object{{"fingerprint", each.fingerprint}});
+    }
+    return respond_with(json::object{{"revocations", std::move(revocations)}});
   }
-  std::string parameter(const std::string& parameter_name) const {
-    const size_t at = query_.find("&" + parameter_name + "=");
-    if (at == std::string::npos) return {};
-    const size_t begin = at + parameter_name.size() + 2;
-    std::string value;
-    MR_ASSERT(http::percent_decode(query_.substr(begin, query_.find('&', begin) - begin), value));
-    return value;
+
+  Response list_users() const {
+    json::array users;
+    for (const auto& user : cluster_.view().users()->users()) {
+      users.push_back(json::object{{"name", user->name}});
+    }
+    return respond_with(json::object{{"users", std::move(users)}});
   }
-  bool is_keyspace_available() const {
-    return std::ranges::none_of(cluster_.unavailable, is_range_group);
+
+  Response serve_user(const std::string& user_name) {
+    const bool is_token = path.size() > 5;
+    if (request.method == "PUT" && !is_token) {
+      return respond_to(cluster_.apply(registry::PutUser{user_name, {}}), 200);
+    }
+    const auto user = cluster_.view().users()->find(user_name);
+    if (user == nullptr) return problem(404, "no_such_user");
+    if (request.method == "PUT") {
+      const auth::Token token{auth::from_hex(text_in(body, "sha256")).value_or(""),
+                              *continuous::typed_time(text_in(body, "created_at"))};
+      return respond_to(cluster_.apply(registry::AddToken{user_name, token}), 200);
+    }
+    if (request.method == "DELETE") {
+      const uint64_t id = is_token ? auth::parse_id(path.back()).value_or(0) : 0;
+      return respond_to(is_token ? cluster_.apply(registry::RevokeToken{user_name, id})
+                                 : cluster_.apply(registry::DeleteUser{user_name}),
+                        204);
+    }
+    json::array tokens;
+    for (const auth::Token& token : user->tokens) {
+      tokens.push_back(json::object{{"id", auth::id_text(auth::id_of(token.hash))}});
+    }
+    return respond_with(json::object{{"tokens", std::move(tokens)}});
+  }
+
+  json::object describe_epoch() const {
+    const registry::Epoch& epoch = cluster_.view().epoch();
+    if (epoch.cause == registry::EpochCause::kFirst) return {{"id", epoch.text()}};
+    return {{"id", epoch.text()},
+            {"parent", epoch.parent},
+            {"cause", epoch.cause == registry::EpochCause::kCopy ? "copy" : "restore"},
+            {"began_at", continuous::time_text(epoch.began_ms)}};
   }
 
   std::optional<Response> serve_cluster() {
-    if (collection() == "auth" && name() == "users" && request_.method == "PUT") {
-      cluster_.put_user(path_[4]);
-      return respond(200);
+    if (is("POST") && name() == "epoch") {
+      const registry::RegistryOutcome outcome =
+          cluster_.apply(registry::BeginEpoch{.previous = text_in(body, "previous"),
+                                              .id = static_cast<uint32_t>(now_ns_),
+                                              .now_ms = cluster_.clock.now_ms()});
+      return outcome.is_ok() ? respond_with(describe_epoch()) : respond_to(outcome, 200);
     }
     if (!is("GET")) return std::nullopt;
     if (collection() == "cluster") {
       return respond_with({{"id", to_string(cluster_.view().cluster())},
-                           {"cluster_version", cluster_.view().cluster_version()}});
+                           {"cluster_version", cluster_.view().cluster_version()},
+                           {"epoch", describe_epoch()}});
     }
     if (collection() == "nodes") return respond(200, R"({"nodes":[{"id":1,"state":"live"}]})");
     if (collection() == "health") return respond(200, "{}");
     if (collection() == "operations") return respond(200, R"({"operations":[]})");
     if (collection() == "placement") return respond(200, R"({"paused":false})");
-    if (name() == "whoami") return respond(200, R"({"security":"off"})");
-    if (collection() == "kv") return respond_with({{"count", cluster_.keys().current().size()}});
     return std::nullopt;
   }
 
@@ -127,8 +138,8 @@ class Handler {
     registry::ReportBackup report{.name = name(), .now_ms = now_ms};
     registry::NoteBackupEvent event{.name = name(), .now_ms = now_ms};
     const std::string fault = is("DELETE") ? ""
-                              : is("PUT")  ? api::parse_backup_report(request_.body, report)
-                                           : api::parse_backup_event(request_.body, event);
+                              : is("PUT")  ? api::parse_backup_report(request.body, report)
+                                           : api::parse_backup_event(request.body, event);
     if (!fault.empty()) return problem(400, "bad_request", fault);
     const registry::RegistryOutcome outcome = is("DELETE")
                                                   ? cluster_.apply(registry::DeleteBackup{name()})
@@ -146,7 +157,7 @@ class Handler {
     if (is("DELETE")) return respond(204);
     responses::BackupRecords list;
     for (const service::BackupHealth& backup :
-         service::assess_backups(*cluster_.view().backups(), cluster_.clock.now_ms())) {
+         service::describe_backups(cluster_.view(), cluster_.clock.now_ms())) {
       list.backups.push_back(api::backup_response(backup));
       if (backup.record.name == name())
         return respond(200, responses::json_text(list.backups.back()));
@@ -161,11 +172,15 @@ class Handler {
     if (is("PUT")) {
       Cluster::Feed& feed =
           cluster_.feeds.try_emplace(name(), Cluster::Feed{.kept_after = revision}).first->second;
-      feed.is_compact |= responses::find_field(body_, "compact") != nullptr;
+      feed.is_compact |= responses::find_field(body, "compact") != nullptr;
     }
     const auto found = cluster_.feeds.find(name());
     if (found == cluster_.feeds.end()) return problem(404, "no_such_feed");
     Cluster::Feed& feed = found->second;
+    if (is("DELETE")) {
+      cluster_.feeds.erase(found);
+      return respond(204);
+    }
     if (is("GET") || is("PUT")) {
       return respond_with(
           {{"state", feed.is_lost ? "lost" : "active"}, {"compact", feed.is_compact}});
@@ -174,11 +189,11 @@ class Handler {
       if (std::exchange(feed.is_lost, false)) feed.kept_after = revision;
       return respond(204);
     }
-    if (!is("POST", "open") && number_in(body_, "session") != feed.session) {
+    if (!is("POST", "open") && number_in(body, "session") != feed.session) {
       return problem(409, "feed_taken_over");
     }
-    const uint64_t position = number_in(body_, "position").value_or(0);
-    if (feed.is_lost || (position < feed.kept_after && !is("POST", "ack"))) {
+    const uint64_t position = number_in(body, "position").value_or(0);
+    if (feed.is_lost || position > revision || (position < feed.kept_after && !is("POST", "ack"))) {
       return problem(410, "history_gone");
     }
     if (is("POST", "open")) {
@@ -199,7 +214,7 @@ class Handler {
     std::erase_if(cluster_.snapshots,
                   [this](const auto& snapshot) { return snapshot.second.expires_ns < now_ns_; });
     const int64_t expires_ns =
-        now_ns_ + static_cast<int64_t>(number_in(body_, "ttl").value_or(0)) * kSecond;
+        now_ns_ + static_cast<int64_t>(number_in(body, "ttl").value_or(0)) * kSecond;
     if (is("DELETE")) {
       cluster_.snapshots.erase(name());
       return respond(204);
@@ -210,6 +225,7 @@ class Handler {
       return respond(204);
     }
     if (!is_keyspace_available()) return problem(503, "unavailable");
+    if (cluster_.fence_on({}, registry::FencePhase::kAll) != nullptr) return problem(503, "fenced");
     const std::string id = std::to_string(++cluster_.last_id);
     const uint64_t revision = cluster_.keys().last_number();
     cluster_.snapshots[id] = {revision, expires_ns};
@@ -246,8 +262,8 @@ class Handler {
       }
       return respond_with(json::object{{"groups", std::move(groups)}});
     }
-    if (!body_.is_array()) return respond_to(create_group(body_), 201);
-    for (const json::value& group : body_.get_array()) {
+    if (!body.is_array()) return respond_to(create_group(body), 201);
+    for (const json::value& group : body.get_array()) {
       groups.push_back(json::object{{"id", number_in(group, "id").value_or(0)},
                                     {"status", respond_to(create_group(group), 201).status}});
     }
@@ -263,14 +279,18 @@ class Handler {
       return respond_to(cluster_.apply(registry::ChangeStore{id, {.ends_restoration = true}}), 200);
     }
     if (is("GET", "kv")) {
-      return respond_with({{"count", cluster_.groups().at(id).current()->size()}});
+      json::array items;
+      for (const auto& [key, row] : *cluster_.groups().at(id).current()) {
+        items.push_back(json::object{{"key", key}});
+      }
+      return respond_with({{"count", items.size()}, {"items", items}});
     }
     if (is("POST", "load")) {
       kv::CommandView command;
       // The leader appends its time to a stamped command.
-      const SharedBytes entry = kv::is_stamped(request_.body)
-                                    ? kv::with_time(request_.body, kv::WallTime(1))
-                                    : SharedBytes::copy_of(request_.body);
+      const SharedBytes entry = kv::is_stamped(request.body)
+                                    ? kv::with_time(request.body, kv::WallTime(1))
+                                    : SharedBytes::copy_of(request.body);
       if (kv::decode_command(entry.view(), command) != kv::ResultCode::kApplied)
         return problem(400, "bad_request");
       Rows rows;
@@ -289,7 +309,7 @@ class Handler {
 
   std::optional<Response> serve_ranges() {
     if (name() == "split") {
-      for (const json::value& key : responses::list_in(body_, "keys_base64")) {
+      for (const json::value& key : responses::list_in(body, "keys_base64")) {
         cluster_.split(responses::bytes_in(json::object{{"key_base64", key}}, "key"));
       }
       return respond(204);
@@ -307,7 +327,7 @@ class Handler {
 
   std::optional<Response> serve_restores() {
     if (is("GET")) return respond(200, backup::restores_json({true, cluster_.view().restores()}));
-    Result<registry::UpdateRestore> update = backup::parse_restore_update(request_.body);
+    Result<registry::UpdateRestore> update = backup::parse_restore_update(request.body);
     if (!update) return problem(400, "bad_request", update.status().message());
     update->now_ms = cluster_.clock.now_ms();
     return respond_to(cluster_.apply(*update), 204);
@@ -315,15 +335,12 @@ class Handler {
 
   Cluster& cluster_;
   const int64_t now_ns_;
-  const client::Request& request_;
-  std::vector<std::string> path_;  ///< "", "v1", the collection, the name and the action.
-  std::string query_;
-  json::value body_;
 };
 
 }  // namespace
 
 Response handle_request(Cluster& cluster, int64_t now_ns, const client::Request& request) {
+  cluster.settle_fences();
   std::optional<Response> response = Handler(cluster, now_ns, request).run();
   if (response) return std::move(*response);
   if (cluster.unknown_request.empty()) {
@@ -362,8 +379,9 @@ std::string FeedStream::next(int64_t now_ns) {
     }
   }
   const char* name = "progress";
-  // A checkpoint needs every range.
-  if (now_ns >= checkpoint_at_ns_ && std::ranges::none_of(cluster_.unavailable, is_range_group)) {
+  // A checkpoint needs every range, and no half of a rollback.
+  if (now_ns >= checkpoint_at_ns_ && cluster_.is_available({}) &&
+      cluster_.fence_on({}, registry::FencePhase::kAll) == nullptr) {
     checkpoint_at_ns_ = now_ns + interval_ns_;
     if (reports_idle_) name = "idle";
     if (std::exchange(needs_checkpoint_, false)) name = "checkpoint";

@@ -24,13 +24,47 @@ Status compare_part(const std::string& part, const History<T>& history, const T&
 
 }  // namespace
 
+Result<Moments> compare_keys(const Cluster& cluster, const Rows& restored, const Demand& demand) {
+  Moments written;
+  MR_RETURN_IF_ERROR(compare_part("the keyspace", cluster.keys(), restored,
+                                  {demand.earliest.keys_ns, demand.latest_ns}, written.keys_ns));
+  return written;
+}
+
+Status compare_access(const Cluster& cluster, const Access& restored, const AccessDemand& demand) {
+  const History<Access>& history = cluster.access();
+  const uint64_t newest = history.number_at(demand.newest_ns - 1);
+  const auto is_revocation = [](const std::string& item) { return item.starts_with("revoked "); };
+  for (const std::string& item : restored) {
+    uint64_t number = newest;
+    while (number <= history.last_number() && !history.at(number).contains(item)) ++number;
+    if (number > history.last_number() && !is_revocation(item)) {
+      return {StatusCode::kInternal,
+              "RETURNED: the " + item + " was withdrawn before " + elapsed_text(demand.newest_ns)};
+    }
+  }
+  for (const std::string& item : history.at(newest)) {
+    if (is_revocation(item) && !restored.contains(item)) {
+      return {StatusCode::kInternal, "RETURNED: a certificate is no longer " + item};
+    }
+  }
+  for (const std::string& item : demand.saved) {
+    if (history.current().contains(item) && !restored.contains(item)) {
+      return {StatusCode::kInternal, "TOO OLD: the " + item + " is missing"};
+    }
+  }
+  return Status::ok();
+}
+
 Result<Moments> compare(const Cluster& cluster, const Contents& restored, const Demand& demand) {
   const Moments& earliest = demand.earliest;
-  Moments written;
-  MR_RETURN_IF_ERROR(compare_part("the keyspace", cluster.keys(), restored.keys,
-                                  {earliest.keys_ns, demand.latest_ns}, written.keys_ns));
-  MR_RETURN_IF_ERROR(compare_part("the table of users", cluster.users(), restored.users,
-                                  {earliest.users_ns, demand.latest_ns}, written.users_ns));
+  const Result<Moments> keys = compare_keys(cluster, restored.keys, demand);
+  if (!keys) return keys;
+  Moments written = *keys;
+  if (!demand.ignores_access) {
+    MR_RETURN_IF_ERROR(compare_part("the table of users", cluster.access(), restored.access,
+                                    {earliest.users_ns, demand.latest_ns}, written.users_ns));
+  }
   for (const auto& [id, history] : cluster.groups()) {
     if (demand.ignored_groups.contains(id)) continue;
     const auto found = restored.groups.find(id);

@@ -23,9 +23,18 @@ struct Demand {
   Moments earliest{};
   int64_t latest_ns = kNever;
   std::set<GroupId> ignored_groups{};
+  bool ignores_access = false;
+};
+
+/// A restore returns the access of its time, without what was withdrawn since.
+struct AccessDemand {
+  Access saved{};         ///< At the restored time.
+  int64_t newest_ns = 0;  ///< The location has every change of access before this moment.
 };
 
 /// Returns when the state of each part was written, or an error that describes the violation.
 Result<Moments> compare(const Cluster& cluster, const Contents& restored, const Demand& demand);
+Result<Moments> compare_keys(const Cluster& cluster, const Rows& restored, const Demand& demand);
+Status compare_access(const Cluster& cluster, const Access& restored, const AccessDemand& demand);
 
 }  // namespace multiraft::backup_sim

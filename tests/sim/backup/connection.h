@@ -1,15 +1,16 @@
 #pragma once
-// The clients through which a process reaches a Cluster.
+// The client through which a process reaches a cluster.
 
+#include <cstdint>
 #include <memory>
 
-#include "backup/clients.h"
-#include "cluster.h"
+#include "multiraft/client.h"
 #include "process.h"
+#include "site.h"
 
 namespace multiraft::backup_sim {
 
-/// Requests and responses take time, and can be lost. Both arguments outlive the result.
-std::unique_ptr<backup::Clients> connect(Process& process, Cluster& cluster);
+/// Requests and responses take time, and can be lost. Both references outlive the result.
+std::unique_ptr<client::Client> connect(Process& process, const Site& site, int64_t timeout_ns);
 
 }  // namespace multiraft::backup_sim

@@ -4,9 +4,11 @@
 #include <array>
 #include <iterator>
 
+#include "applications.h"
 #include "backup/archive.h"
 #include "base/range_groups.h"
 #include "restores.h"
+#include "rollbacks.h"
 
 namespace multiraft::backup_sim {
 
@@ -58,16 +60,75 @@ void Faults::endure_with(T& setting, T faulty, T normal, const std::string& faul
 void Faults::inject(Fault fault) {
   FollowerService& follower = followers_[scene_.random.below(followers_.size())];
   if (fault <= Fault::kWriteOnce) return inject_in_storage(fault, follower);
-  if (fault <= Fault::kFileLostUnverified) return damage_file(fault);
+  if (fault <= Fault::kFileCorruptUnverified) return damage_file(fault);
   if (fault == Fault::kUnmounted) return unmount();
   if (fault <= Fault::kAllClocks) return shift_clocks(fault, follower);
   if (fault <= Fault::kShortKeep) return inject_in_followers(fault, follower);
   if (fault <= Fault::kFeedLost) return inject_in_cluster(fault, follower);
-  run_slow_restore(scene_, judge_);
+  operate(fault);
+}
+
+void Faults::operate(Fault fault) {
+  switch (fault) {
+    case Fault::kRestore:
+      return run_slow_restore(scene_, judge_);
+    case Fault::kExpire:
+      return run_expire(scene_, judge_);
+    case Fault::kWrongKey:
+      return use_wrong_key(scene_);
+    case Fault::kWrongBackup:
+      return use_wrong_backup(scene_);
+    case Fault::kGap:
+      return use_time_in_gap();
+    case Fault::kCopy:
+      return histories_.run_copy();
+    case Fault::kRewind:
+      return histories_.rewind();
+    default:
+      return roll_back(fault);
+  }
+}
+
+void Faults::roll_back(Fault fault) {
+  const std::optional<uint64_t> point_ms = judge_.choose_kept_time(/*oldest=*/false);
+  if (!point_ms) return;
+  const bool is_exact = scene_.random.chance(0.5);
+  const uint64_t at_ms =
+      is_exact ? *point_ms : scene_.random.between(*point_ms, judge_.claimed_ms());
+  Rollback rollback(scene_, judge_, at_ms);
+  if (fault == Fault::kInterruptedRollback) {
+    rollback.run_interrupted();
+    last_pause_ms_ = scene_.cluster().clock.now_ms() + 60'000;
+    return;
+  }
+  const bool is_running = std::ranges::all_of(
+      followers_, [](const FollowerService& each) { return each.has_run_for(kMinute); });
+  rollback.run(is_only_fault() && is_running && (is_exact || *point_ms > last_pause_ms_));
+}
+
+void Faults::use_time_in_gap() {
+  if (!judge_.health_problem().empty()) return;
+  const ClusterClock& clock = scene_.cluster().clock;
+  const uint64_t from_ms = clock.now_ms();
+  const int64_t duration_ns = scene_.random_units(0.3, 4);
+  uint64_t at_ms = 0;
+  {
+    const Applications busy(scene_, scene_.production, Applications::Pace::kBusy);
+    for (FollowerService& each : followers_) each.kill(duration_ns);
+    endure("all followers are killed", Effect::kMayStopBackup, duration_ns);
+    at_ms = scene_.random.between(from_ms, clock.now_ms());
+  }
+  if (!scene_.pause(scene_.random_units(0, 2))) return;
+  if (scene_.random.chance(0.3)) {
+    try_restore(scene_, judge_, at_ms);
+  } else {
+    Rollback(scene_, judge_, at_ms).run(/*must_succeed=*/false);
+  }
+  last_pause_ms_ = clock.now_ms() + 60'000;
 }
 
 void Faults::inject_in_storage(Fault fault, FollowerService& follower) {
-  Location& location = scene_.location;
+  Location& location = scene_.location();
   switch (fault) {
     case Fault::kStorageDown:
       return endure_with(location.failure_chance, 1.0, 0.0, "the storage is down",
@@ -95,7 +156,7 @@ void Faults::inject_in_storage(Fault fault, FollowerService& follower) {
 }
 
 void Faults::damage_file(Fault fault) {
-  auto& files = scene_.location.files;
+  auto& files = scene_.location().files;
   // Without an intact segment, a location that loses its identity is rightly taken for another one.
   const auto is_intact_start = [](const auto& each) {
     return each.first.ends_with(continuous::kStartFile) && !each.second.is_corrupt;
@@ -103,7 +164,8 @@ void Faults::damage_file(Fault fault) {
   if (std::ranges::none_of(files, is_intact_start)) return;
   const auto file =
       std::next(files.begin(), static_cast<std::ptrdiff_t>(scene_.random.below(files.size())));
-  scene_.note("FAULT " + file->first + (fault == Fault::kFileCorrupt ? " is corrupt" : " is lost"));
+  const bool corrupts = fault == Fault::kFileCorrupt || fault == Fault::kFileCorruptUnverified;
+  scene_.note("FAULT " + file->first + (corrupts ? " is corrupt" : " is lost"));
   const auto is_change_file = [](const auto& each) {
     return each.first.starts_with(continuous::kChangesDirectory) && each.first.ends_with('Z');
   };
@@ -111,19 +173,20 @@ void Faults::damage_file(Fault fault) {
       is_change_file(*file) && std::none_of(std::next(file), files.end(), is_change_file);
   const bool is_manifest_of_set = file->first.starts_with(continuous::kGroupsDirectory) &&
                                   file->first.ends_with(backup::kListName);
-  if (fault != Fault::kFileCorrupt) {
+  if (!corrupts) {
     files.erase(file);
   } else {
-    file->second.is_corrupt = true;
+    file->second.corrupt(scene_.random);
   }
   judge_.note_damage();
   if (fault == Fault::kFileLostUnverified) return await_check();
+  if (fault == Fault::kFileCorruptUnverified) return await_verification();
   // Without its last point, a location looks complete, and without its manifest, a set looks
   // unfinished. Only a follower can notice these losses.
   if ((is_last_point || is_manifest_of_set) && fault == Fault::kFileLost) {
     const int64_t wait_ms =
         (scene_.settings.groups_every_ns + scene_.settings.unit_ns) / env::kMillisecond;
-    const uint64_t until_ms = scene_.cluster.clock.now_ms() + static_cast<uint64_t>(wait_ms);
+    const uint64_t until_ms = scene_.cluster().clock.now_ms() + static_cast<uint64_t>(wait_ms);
     while (judge_.claimed_ms() < until_ms && scene_.now_ns() < 2 * scene_.settings.faults_ns &&
            scene_.pause(kSecond)) {
     }
@@ -139,7 +202,7 @@ void Faults::damage_file(Fault fault) {
 void Faults::unmount() {
   if (!judge_.health_problem().empty()) return;
   judge_.note_damage();
-  const auto& below = scene_.location.below_mount.emplace();
+  const auto& below = scene_.location().below_mount.emplace();
   const int64_t duration_ns = choose_duration();
   endure("the volume is unmounted", Effect::kMayStopBackup, duration_ns);
   if (below.contains(continuous::kIdentityFile)) {
@@ -148,13 +211,19 @@ void Faults::unmount() {
   if (duration_ns > 2 * scene_.settings.max_age_ns && judge_.health_problem().empty()) {
     scene_.fail("LOST: health is ok although the volume is unmounted");
   }
-  scene_.location.below_mount.reset();
+  scene_.location().below_mount.reset();
   await_check();
 }
 
 /// A follower lists all files once per quarter of --keep.
 void Faults::await_check() {
   if (scene_.pause(scene_.settings.keep_ns / 4 + scene_.settings.unit_ns)) judge_.note_verified();
+}
+
+/// The pass that is running may have read the file already.
+void Faults::await_verification() {
+  if (scene_.pause(2 * scene_.settings.base_every_ns + scene_.settings.unit_ns))
+    judge_.note_verified();
 }
 
 void Faults::terminate(FollowerService& follower, int64_t duration_ns) {
@@ -172,7 +241,7 @@ void Faults::shift_clocks(Fault fault, FollowerService& follower) {
   const int64_t size_ns = kErrorsNs[scene_.random.below(kErrorsNs.size())];
   const int64_t error_ns = scene_.random.chance(0.5) ? size_ns : -size_ns;
   const auto set_error = [&](int64_t now_error_ns) {
-    if (fault != Fault::kFollowerClock) scene_.cluster.clock.set_error(now_error_ns);
+    if (fault != Fault::kFollowerClock) scene_.cluster().clock.set_error(now_error_ns);
     for (FollowerService& each : followers_) {
       if (fault == Fault::kAllClocks || (fault == Fault::kFollowerClock && &each == &follower)) {
         each.machine.clock_error_ns = now_error_ns;
@@ -222,7 +291,7 @@ void Faults::inject_in_followers(Fault fault, FollowerService& follower) {
 }
 
 void Faults::inject_in_cluster(Fault fault, FollowerService& follower) {
-  Cluster& cluster = scene_.cluster;
+  Cluster& cluster = scene_.cluster();
   if (fault == Fault::kClusterCutOff) {
     return endure_with(follower.machine.reaches_cluster, false, true,
                        follower.name() + " cannot reach the cluster", effect_on_one_follower());

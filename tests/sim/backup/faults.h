@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "followers.h"
+#include "histories.h"
 #include "judge.h"
 #include "scene.h"
 
@@ -14,7 +15,7 @@ namespace multiraft::backup_sim {
 class Faults {
  public:
   Faults(Scene& scene, Judge& judge, std::deque<FollowerService>& followers)
-      : scene_(scene), judge_(judge), followers_(followers) {}
+      : scene_(scene), judge_(judge), followers_(followers), histories_(scene, judge, followers) {}
 
   /// Blocks until Settings::faults_ns has passed, and the last of these faults has been repaired.
   void run_lane(const std::vector<Fault>& lane);
@@ -29,11 +30,16 @@ class Faults {
   void inject_in_storage(Fault fault, FollowerService& follower);
   void inject_in_followers(Fault fault, FollowerService& follower);
   void inject_in_cluster(Fault fault, FollowerService& follower);
+  void operate(Fault fault);
+  void roll_back(Fault fault);
+  void use_time_in_gap();
   void shift_clocks(Fault fault, FollowerService& follower);
   void damage_file(Fault fault);
   void unmount();
   /// Gives the follower the time to notice that files are missing.
   void await_check();
+  /// Gives it the time to read all files.
+  void await_verification();
   void terminate(FollowerService& follower, int64_t duration_ns);
   bool is_only_fault() const;
   /// Lets a fault last.
@@ -47,6 +53,8 @@ class Faults {
   Scene& scene_;
   Judge& judge_;
   std::deque<FollowerService>& followers_;
+  Histories histories_;
+  uint64_t last_pause_ms_ = 0;  ///< A rollback may refuse earlier times, unless they are points.
 };
 
 }  // namespace multiraft::backup_sim

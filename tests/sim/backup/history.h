@@ -24,6 +24,12 @@ class History {
   const T& current() const { return versions_.back().second; }
   const T& at(uint64_t number) const { return versions_.at(number).second; }
   uint64_t last_number() const { return versions_.size() - 1; }
+  int64_t written_ns(uint64_t number) const { return versions_.at(number).first; }
+  /// The number of the version that was current at that moment.
+  uint64_t number_at(int64_t moment_ns) const {
+    const auto later = std::ranges::upper_bound(versions_, moment_ns, {}, &Version::first);
+    return static_cast<uint64_t>(std::max(later, versions_.begin() + 1) - versions_.begin()) - 1;
+  }
   void add(int64_t now_ns, T value) { versions_.emplace_back(now_ns, std::move(value)); }
 
   /// When `value` was current. Of several such times, it prefers one that overlaps `wanted`.
@@ -39,7 +45,9 @@ class History {
   }
 
  private:
-  std::vector<std::pair<int64_t, T>> versions_{1};
+  using Version = std::pair<int64_t, T>;
+
+  std::vector<Version> versions_{1};
 };
 
 /// The clock that all nodes of a cluster share.

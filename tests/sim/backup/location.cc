@@ -23,12 +23,11 @@ class SimStorage final : public storage::Storage {
   }
 
   Status read(const std::string& name, storage::ByteSink sink) override {
-    if (read_ns_ > 0) MR_RETURN_IF_ERROR(process_.sleep(read_ns_));
+    if (read_ns_ > 0 && has_written_) MR_RETURN_IF_ERROR(process_.sleep(read_ns_));
     MR_RETURN_IF_ERROR(travel(name));
     const auto found = files().find(name);
     if (found == files().end()) return error(StatusCode::kNotFound, name, "does not exist");
     const StoredFile file = found->second;
-    if (file.is_corrupt) return error(StatusCode::kCorruption, name, "fails its checksum");
     return file.bytes->empty() ? Status::ok() : sink(*file.bytes);
   }
 
@@ -73,7 +72,7 @@ class SimStorage final : public storage::Storage {
   }
 
   std::string describe(const std::string& name) const override {
-    return storage::join_names("sim", name);
+    return storage::join_names(location_.url, name);
   }
 
  private:
@@ -107,6 +106,7 @@ class SimStorage final : public storage::Storage {
     MR_RETURN_IF_ERROR(process_.sleep(
         is_reached ? random_ns(location_.random, 1, location_.latency_ns_max) : kOutagePatienceNs));
     if (is_reached && !location_.random.chance(location_.failure_chance)) return Status::ok();
+    process_.has_met_storage_failure = true;
     return error(StatusCode::kUnavailable, name, "cannot be reached");
   }
 
@@ -125,6 +125,7 @@ class SimStorage final : public storage::Storage {
     if (is_full || (is_range && !location_.has_room_for_ranges)) {
       return error(StatusCode::kNoSpace, name, "cannot be written: no space is left");
     }
+    has_written_ = true;
     return change("writes", name, [&] {
       files()[name] = {std::make_shared<const std::string>(bytes), process_.scheduler().now_ns()};
     });
@@ -134,7 +135,7 @@ class SimStorage final : public storage::Storage {
     if (location_.around_change) location_.around_change(process_);
     MR_RETURN_IF_ERROR(process_.check_alive());
     apply();
-    if (location_.on_change) location_.on_change(verb, name);
+    if (location_.on_change) location_.on_change(process_, verb, name);
     if (location_.around_change) location_.around_change(process_);
     return travel(name);
   }
@@ -142,9 +143,18 @@ class SimStorage final : public storage::Storage {
   Location& location_;
   Process& process_;
   const int64_t read_ns_;
+  bool has_written_ = false;
 };
 
 }  // namespace
+
+void StoredFile::corrupt(Prng& random) {
+  if (std::exchange(is_corrupt, true)) return;
+  std::string flipped = *bytes;
+  char& byte = flipped[random.below(flipped.size())];
+  byte = static_cast<char>(byte ^ (1 << random.below(8)));
+  bytes = std::make_shared<const std::string>(std::move(flipped));
+}
 
 uint64_t Location::used_bytes() const {
   uint64_t bytes = 0;
@@ -152,9 +162,15 @@ uint64_t Location::used_bytes() const {
   return bytes;
 }
 
-std::unique_ptr<storage::Storage> open_location(Location& location, Process& process,
+std::unique_ptr<storage::Storage> open_unpacked(Location& location, Process& process,
                                                 int64_t read_ns) {
   return std::make_unique<SimStorage>(location, process, read_ns);
+}
+
+std::unique_ptr<storage::Storage> open_location(Location& location, Process& process) {
+  storage::Packing packing;
+  if (location.is_encrypted) packing.key = kLocationKey;
+  return storage::with_packing(process, open_unpacked(location, process), packing);
 }
 
 }  // namespace multiraft::backup_sim

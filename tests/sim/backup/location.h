@@ -9,6 +9,7 @@
 #include <string>
 
 #include "process.h"
+#include "storage/packing.h"
 #include "storage/storage.h"
 
 namespace multiraft::backup_sim {
@@ -16,12 +17,19 @@ namespace multiraft::backup_sim {
 struct StoredFile {
   std::shared_ptr<const std::string> bytes;
   int64_t written_ns = 0;
-  bool is_corrupt = false;  ///< Reading it fails, as the checksums of a packed file make it do.
+  bool is_corrupt = false;
+
+  /// Flips one bit.
+  void corrupt(Prng& random);
 };
+
+inline constexpr storage::EncryptionKey kLocationKey{{1, 2, 3}};
 
 /// A location without latency answers at once, so a copy of `files` shows a reader one instant.
 struct Location {
-  std::map<std::string, StoredFile> files;
+  std::string url;
+  bool is_encrypted = false;  ///< With kLocationKey.
+  std::map<std::string, StoredFile> files{};
   /// While the volume is unmounted, processes see this directory instead.
   std::optional<std::map<std::string, StoredFile>> below_mount{};
   Prng random{};
@@ -37,13 +45,16 @@ struct Location {
 
   /// Called before and after each change of a file. It may kill the process.
   std::function<void(Process&)> around_change{};
-  std::function<void(const char* verb, const std::string& name)> on_change{};
+  std::function<void(Process&, const char* verb, const std::string& name)> on_change{};
 
   uint64_t used_bytes() const;
 };
 
-/// The location as a process sees it. Each read takes `read_ns` longer.
-std::unique_ptr<storage::Storage> open_location(Location& location, Process& process,
+/// The stored bytes as a process sees them. After its first write, which is the hold of a restore,
+/// each read takes `read_ns` longer.
+std::unique_ptr<storage::Storage> open_unpacked(Location& location, Process& process,
                                                 int64_t read_ns = 0);
+/// The same below the real compression and encryption.
+std::unique_ptr<storage::Storage> open_location(Location& location, Process& process);
 
 }  // namespace multiraft::backup_sim

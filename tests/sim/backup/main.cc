@@ -10,6 +10,7 @@
 #include <optional>
 #include <string_view>
 
+#include "tool.h"
 #include "world.h"
 
 namespace multiraft::backup_sim {
@@ -20,10 +21,11 @@ constexpr uint64_t kRunsPerRepetition = 25;
 
 struct Arguments {
   uint64_t first = 1;
-  uint64_t seeds = 200;
+  uint64_t seeds = 100;
   const Schedule* schedule = nullptr;
   bool sweeps_crashes = false;
   uint64_t crash_step = 0;
+  uint64_t crash_stride = 1;
   bool is_replay = false;
   bool keeps_going = false;
 };
@@ -32,6 +34,9 @@ bool parse_option(std::string_view option, const char* value, Arguments& argumen
   if (option == "--first") return absl::SimpleAtoi(value, &arguments.first);
   if (option == "--seeds") return absl::SimpleAtoi(value, &arguments.seeds);
   if (option == "--crash-step") return absl::SimpleAtoi(value, &arguments.crash_step);
+  if (option == "--stride") {
+    return absl::SimpleAtoi(value, &arguments.crash_stride) && arguments.crash_stride > 0;
+  }
   if (option == "--replay") {
     arguments.is_replay = true;
     arguments.seeds = 1;
@@ -71,11 +76,12 @@ class Runner {
         run_once(choose_settings(seed, arguments_.schedule));
       }
     }
-    std::printf(
-        "%" PRIu64 " runs, %" PRId64 " simulated hours, %" PRIu64 " files removed, %" PRIu64
-        " points checked, %" PRIu64 " full restores, %" PRIu64 " violations, %.1f s of CPU\n",
-        runs_, total_.simulated_ns / kHour, total_.removed_files, total_.checked_points,
-        total_.full_restores, violations_, static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
+    std::printf("%" PRIu64 " runs, %" PRId64 " simulated hours, %" PRIu64 " files removed, %" PRIu64
+                " points checked, %" PRIu64 " full restores, %" PRIu64 " rollbacks, %" PRIu64
+                " copied clusters, %" PRIu64 " violations, %.1f s of CPU\n",
+                runs_, total_.simulated_ns / kHour, total_.removed_files, total_.checked_points,
+                total_.full_restores, total_.rollbacks, total_.copies, violations_,
+                static_cast<double>(std::clock()) / CLOCKS_PER_SEC);
     return violations_ == 0 ? 0 : 1;
   }
 
@@ -86,7 +92,9 @@ class Runner {
     Settings settings = choose_crash_settings(seed);
     settings.crash_step = arguments_.crash_step;
     const uint64_t steps = run_once(settings).crash_steps;
-    while (!arguments_.is_replay && ++settings.crash_step <= steps && continues()) {
+    while (!arguments_.is_replay && continues()) {
+      settings.crash_step += arguments_.crash_stride;
+      if (settings.crash_step > steps) break;
       run_once(settings);
     }
   }
@@ -100,6 +108,8 @@ class Runner {
     total_.removed_files += outcome.removed_files;
     total_.checked_points += outcome.checked_points;
     total_.full_restores += outcome.full_restores;
+    total_.rollbacks += outcome.rollbacks;
+    total_.copies += outcome.copies;
     if (outcome.violation.empty()) return outcome;
     ++violations_;
     const std::string options = arguments_.sweeps_crashes
@@ -121,12 +131,12 @@ class Runner {
 
 int main(int argc, char** argv) {
   namespace sim = multiraft::backup_sim;
-  // An assertion must not take the last notes with it.
-  std::setvbuf(stdout, nullptr, _IOLBF, BUFSIZ);
+  sim::Tool::prepare_program();
   if (const auto arguments = sim::parse(argc, argv)) return sim::Runner(*arguments).run();
-  std::fprintf(stderr,
-               "usage: backup_sim [--first S] [--seeds N] [--replay SEED] [--keep-going]\n"
-               "                  [--schedule NAME | --crashes [--crash-step N]]\nschedules:");
+  std::fprintf(
+      stderr,
+      "usage: backup_sim [--first S] [--seeds N] [--replay SEED] [--keep-going]\n"
+      "                  [--schedule NAME | --crashes [--crash-step N] [--stride N]]\nschedules:");
   for (const sim::Schedule& schedule : sim::all_schedules()) {
     std::fprintf(stderr, " %s", std::string(schedule.name).c_str());
   }

@@ -101,12 +101,18 @@ Process::Process(Scheduler& scheduler, const Machine& machine, uint64_t seed)
   MR_ASSERT(files_.create_directories(kTemporaryDirectory).is_ok());
 }
 
+Process* Process::current() {
+  const Scheduler* const scheduler = Scheduler::active();
+  const ThreadGroup* const group = scheduler == nullptr ? nullptr : scheduler->own_group();
+  return group == nullptr ? nullptr : group->process;
+}
+
 void Process::suspend(int64_t duration_ns) {
   threads_.suspended_until_ns = scheduler_.now_ns() + duration_ns;
 }
 
 void Process::kill() {
-  is_killed_ = true;
+  if (std::exchange(is_killed_, true)) return;
   suspend(0);
   scheduler_.wake(&is_killed_);
   for (const std::weak_ptr<Task>& weak : on_kill_) {
@@ -128,7 +134,7 @@ int64_t Process::wall_ns() const {
   return kEpochNs + scheduler_.now_ns() + machine_.clock_error_ns;
 }
 
-env::Network& Process::network() { MR_UNREACHABLE("clients must come from backup::Clients"); }
+env::Network& Process::network() { MR_UNREACHABLE("clients must come from client::make_client"); }
 
 std::unique_ptr<env::Executor> Process::start_executor(const std::string& /*name*/) {
   return std::make_unique<SimExecutor>(*this);

@@ -1,7 +1,8 @@
 #pragma once
-// One run of multiraftctl on a simulated machine.
+// A process on a simulated machine.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -9,6 +10,7 @@
 
 #include "env/env.h"
 #include "env/memory/memory_file_system.h"
+#include "multiraft/client.h"
 #include "scheduler.h"
 
 namespace multiraft::backup_sim {
@@ -24,13 +26,16 @@ struct Machine {
   bool reaches_cluster = true;
   bool may_write_to_storage = true;
 };
+inline constexpr Machine kWorkingMachine;
 
 /// It has no network, because Connection and Location stand for its peers. Both refuse a process
 /// that was killed, so that it ends without any further effect, and frees its memory.
-class Process final : public env::Environment, private env::Clock {
+class Process : public env::Environment, private env::Clock {
  public:
   Process(Scheduler& scheduler, const Machine& machine, uint64_t seed);
 
+  /// The one whose thread is running, or null.
+  static Process* current();
   Scheduler& scheduler() const { return scheduler_; }
   const Machine& machine() const { return machine_; }
   void spawn(Task body) { scheduler_.spawn(&threads_, std::move(body)); }
@@ -42,6 +47,10 @@ class Process final : public env::Environment, private env::Clock {
   Status check_alive() const;
   /// Like check_alive(), after a wait that kill() ends early.
   Status sleep(int64_t duration_ns);
+
+  /// Called before the cluster gets a request, and then with its response. It may kill the process.
+  std::function<void(const client::Request&, const client::Response*)> around_request;
+  bool has_met_storage_failure = false;
 
   env::Clock& clock() override { return *this; }
   env::FileSystem& file_system() override { return files_; }
@@ -63,7 +72,7 @@ class Process final : public env::Environment, private env::Clock {
   const Machine& machine_;
   Prng random_;
   const int64_t uptime_ns_;  ///< Monotonic times of two processes must not be comparable.
-  ThreadGroup threads_;
+  ThreadGroup threads_{this};
   bool is_killed_ = false;
   std::vector<std::weak_ptr<Task>> on_kill_;
   env::MemoryFileSystem files_;

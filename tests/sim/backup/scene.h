@@ -2,12 +2,18 @@
 // What all parts of one run share.
 
 #include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "cluster.h"
 #include "location.h"
 #include "scheduler.h"
 #include "settings.h"
+#include "site.h"
 
 namespace multiraft::backup_sim {
 
@@ -19,6 +25,8 @@ struct Outcome {
   uint64_t removed_files = 0;
   uint64_t checked_points = 0;
   uint64_t full_restores = 0;
+  uint64_t rollbacks = 0;
+  uint64_t copies = 0;
 };
 
 class Scene {
@@ -34,15 +42,31 @@ class Scene {
   /// Ends the run.
   void fail(const std::string& violation);
   void end();
+  bool is_over() const { return is_over_; }
   /// True if the cluster's clock does not tell which moment an --at with this time means.
   bool is_ambiguous(uint64_t time_ms) const;
+  /// It is empty at first.
+  Location& location_at(const std::string& url);
+  /// Those of production.
+  Cluster& cluster() const { return *production.cluster; }
+  Location& location() const { return *production.location; }
 
   const Settings settings;
   Prng random;
   Scheduler scheduler;
-  Cluster cluster;
-  Location location;
+  /// These keep their addresses until the run ends.
+  std::deque<Cluster> clusters;
+  std::map<std::string, Location> locations;
+  Site production;
   Outcome outcome;
+  std::vector<Process*> commands;  ///< Those that are running. end() kills them.
+  /// The paths of the holds of running commands.
+  std::map<std::string, const Process*> running_holds;
+  /// A command that has failed, or whose storage has, leaves its hold for three days.
+  std::set<std::string> abandoned_holds;
+  std::function<void(Process&, const Location&, const std::string& name)> on_written;
+  /// An agent of production that has had the turn since SIGTERM has exited with 0.
+  std::function<void(int64_t signalled_ns)> on_last_point;
 
  private:
   const bool prints_notes_;

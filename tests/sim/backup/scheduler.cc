@@ -41,6 +41,8 @@ Scheduler::~Scheduler() = default;
 
 Scheduler* Scheduler::active() { return active_scheduler; }
 
+const ThreadGroup* Scheduler::own_group() const { return current_->group; }
+
 void Scheduler::run(Task main) {
   MR_ASSERT(active_scheduler == nullptr);
   current_ = threads_.emplace_back(std::make_unique<Thread>()).get();

@@ -23,8 +23,11 @@ inline int64_t random_ns(Prng& random, int64_t low_ns, int64_t high_ns) {
   return low_ns + static_cast<int64_t>(random.below(static_cast<uint64_t>(high_ns - low_ns) + 1));
 }
 
+class Process;
+
 /// The threads of one group can be suspended together, as by SIGSTOP.
 struct ThreadGroup {
+  Process* process = nullptr;
   int64_t suspended_until_ns = 0;
 };
 
@@ -46,6 +49,7 @@ class Scheduler {
   void spawn(const ThreadGroup* group, Task body);
   /// Identifies the calling thread.
   const void* self() const { return current_; }
+  const ThreadGroup* own_group() const;
   size_t thread_count() const { return threads_.size(); }
   /// Blocks until wake(address) or the deadline, and returns false in the second case.
   bool wait(const void* address, int64_t deadline_ns = kNever);

@@ -26,10 +26,20 @@ std::span<const Schedule> all_schedules() {
       {"restores", {{kRestore}, {kKill, kTerminate, kShortKeep, kAllClocks, kFeedLost}}},
       {"storage", {storage, storage, processes}},
       {"damage", {{kFileLost, kFileCorrupt}, processes}},
-      {"losses", {{kFileLostUnverified, kUnmounted}}},
+      {"losses", {{kFileLostUnverified, kFileCorruptUnverified, kUnmounted}}},
       {"standby", {{kStorageCutOff, kClusterCutOff, kSuspend, kKill, kTerminate}}, 2},
       {"rivals", {{kSuspend, kClusterCutOff}, {kSuspend, kSlowBase, kFeedLost}, cluster}, 2},
       {"mixed", {storage, processes, cluster, clocks}},
+      {.name = "calm",
+       .lanes = {{kWrongKey, kWrongBackup, kWrongBackup, kRestore}},
+       .is_calm = true},
+      {"expiry", {{kExpire}, {kRestore}, {kKill, kTerminate, kFeedLost}}},
+      {"rollbacks", {{kRollback, kRollback, kInterruptedRollback, kInterruptedRollback, kGap}}},
+      {"fences",
+       {{kRollback, kInterruptedRollback},
+        {kStorageDown, kStorageFlaky, kKillAll, kSuspend},
+        cluster}},
+      {"copies", {{kCopy, kCopy, kRewind, kRewind, kRestore}}},
       {"days", {{kRestore, kStorageDown, kSlowBase, kKillAll}, {kAllClocks, kGroupDown}}, 1, true},
   };
   return kSchedules;
@@ -51,12 +61,13 @@ Settings choose_settings(uint64_t seed, const Schedule* schedule) {
           .unit_ns = unit_ns,
           .faults_ns = 30 * unit_ns,
           .storage_latency_ns_max = (random.chance(0.3) ? 300 : 10) * env::kMillisecond,
+          .encrypts = random.chance(0.4),
           .every_ns = units(1, 4) / 6,
           .base_every_ns = units(4, 9),
-          .groups_every_ns = units(1, 2),
+          .groups_every_ns = schedule->is_calm ? kHour : units(1, 2),
           .keep_ns = units(6, 16),
           .max_age_ns = units(2, 3),
-          .awaits_retention = random.chance(0.2)};
+          .awaits_retention = random.chance(0.2) && !schedule->is_calm};
 }
 
 Settings choose_crash_settings(uint64_t seed) {

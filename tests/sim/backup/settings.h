@@ -19,6 +19,7 @@ enum class Fault : uint8_t {
   kFileLost,
   kFileCorrupt,
   kFileLostUnverified,  ///< The follower must notice it without `verify`.
+  kFileCorruptUnverified,
   kUnmounted,
   kFollowerClock,
   kClusterClock,
@@ -33,7 +34,16 @@ enum class Fault : uint8_t {
   kGroupDown,
   kRangeDown,
   kFeedLost,
+  // -- What an operator does.
   kRestore,
+  kExpire,
+  kWrongKey,
+  kWrongBackup,
+  kRollback,
+  kInterruptedRollback,
+  kGap,  ///< The followers are stopped, and a command then gets a time from that period.
+  kCopy,
+  kRewind,
 };
 
 struct Schedule {
@@ -42,6 +52,8 @@ struct Schedule {
   std::vector<std::vector<Fault>> lanes;
   size_t followers_min = 1;
   bool lasts_days = false;
+  /// Nothing disturbs the followers, and they have the default --groups-every.
+  bool is_calm = false;
 };
 std::span<const Schedule> all_schedules();
 
@@ -53,6 +65,7 @@ struct Settings {
   int64_t unit_ns = 0;
   int64_t faults_ns = 0;
   int64_t storage_latency_ns_max = 0;
+  bool encrypts = false;
   // -- The options of the followers.
   int64_t every_ns = 0;
   int64_t base_every_ns = 0;

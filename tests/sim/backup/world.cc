@@ -1,8 +1,11 @@
 #include "world.h"
 
+#include <algorithm>
 #include <deque>
-#include <string_view>
+#include <optional>
 
+#include "applications.h"
+#include "continuous/undo_copy.h"
 #include "faults.h"
 #include "followers.h"
 #include "judge.h"
@@ -18,19 +21,18 @@ class World {
  public:
   World(const Settings& settings, bool prints_notes) : scene_(settings, prints_notes) {
     for (size_t i = 1; i <= settings.followers; ++i) {
-      followers_.emplace_back(scene_, "follower " + std::to_string(i));
+      followers_.emplace_back(scene_, scene_.production, "follower " + std::to_string(i));
     }
-    scene_.cluster.populate(scene_.random);
-    scene_.location.on_change = [this](std::string_view verb, const std::string& name) {
-      scene_.note(std::string(verb) + " " + name);
-      if (verb == "removes") ++scene_.outcome.removed_files;
+    scene_.cluster().populate(scene_.random);
+    scene_.location().around_change = [this](Process& process) { count_crash_step(process); };
+    scene_.on_last_point = [this](int64_t signalled_ns) {
+      judge_.expect_saved(signalled_ns, "the agent got SIGTERM then, and has exited with 0");
     };
-    scene_.location.around_change = [this](Process& process) { count_crash_step(process); };
   }
 
   Outcome run() {
     scene_.scheduler.run([this] {
-      start([this] { write(); });
+      applications_.emplace(scene_, scene_.production, Applications::Pace::kUsual);
       start([this] { watch(); });
       for (FollowerService& follower : followers_) start([&follower] { follower.run(); });
       endure_faults();
@@ -44,18 +46,6 @@ class World {
  private:
   void start(Task body) { scene_.scheduler.spawn(nullptr, std::move(body)); }
 
-  void write() {
-    Cluster& cluster = scene_.cluster;
-    Prng random = scene_.random.fork();
-    while (scene_.pause(random.chance(0.01) ? scene_.random_units(1, 6)
-                                            : scene_.random_units(0, 0.3))) {
-      cluster.write_keys(random);
-      if (random.chance(0.4)) cluster.write_group(random);
-      if (random.chance(0.05)) cluster.replace_user();
-      if (random.chance(0.02)) cluster.create_or_delete_group(random);
-    }
-  }
-
   void watch() {
     std::string problem;
     while (scene_.pause(scene_.random_units(0, 2))) {
@@ -63,6 +53,16 @@ class World {
         scene_.note("HEALTH " + (problem.empty() ? "ok" : problem));
       }
       judge_.audit();
+      if (scene_.settings.schedule.is_calm && scene_.now_ns() > 2 * kMinute)
+        judge_.expect_recent("nothing fails");
+      check_refusals();
+    }
+  }
+
+  void check_refusals() {
+    if (judge_.has_seen_damage() || judge_.has_other_history()) return;
+    for (const FollowerService& each : followers_) {
+      if (each.refusal) scene_.fail("REFUSED: " + each.name() + " " + *each.refusal);
     }
   }
 
@@ -92,7 +92,8 @@ class World {
     scene_.note("the faults have ended");
     const Settings& settings = scene_.settings;
     const int64_t deadline_ns = scene_.now_ns() + kRecoveryNsMax + settings.max_age_ns;
-    const int64_t proof_ns = settings.max_age_ns + 2 * settings.groups_every_ns;
+    const int64_t proof_ns =
+        settings.max_age_ns + 2 * std::min(settings.groups_every_ns, 2 * settings.unit_ns);
     for (int64_t ok_since_ns = scene_.now_ns(); scene_.now_ns() - ok_since_ns < proof_ns;) {
       if (!scene_.pause(settings.unit_ns / 4)) return;
       const std::string problem = judge_.health_problem();
@@ -108,12 +109,12 @@ class World {
 
   /// `backup accept-loss`.
   void accept_loss() {
-    const auto backups = scene_.cluster.view().backups();
+    const auto backups = scene_.cluster().view().backups();
     for (const registry::BackupRecord& record : *backups) {
-      scene_.cluster.apply(
+      scene_.cluster().apply(
           registry::NoteBackupEvent{.name = record.name,
                                     .type = registry::NoteBackupEvent::Type::kLossAccepted,
-                                    .now_ms = scene_.cluster.clock.now_ms()});
+                                    .now_ms = scene_.cluster().clock.now_ms()});
     }
   }
 
@@ -121,11 +122,15 @@ class World {
   void expect_retention() {
     const Settings& settings = scene_.settings;
     const int64_t began_ns = scene_.now_ns();
+    // This stands for the three days after which these holds end.
+    for (const std::string& hold : scene_.abandoned_holds) scene_.location().files.erase(hold);
     if (!scene_.pause(2 * settings.keep_ns + 3 * settings.base_every_ns)) return;
-    for (const auto& [name, file] : scene_.location.files) {
+    for (const auto& [name, file] : scene_.location().files) {
       const bool describes_location =
           name == continuous::kIdentityFile || name.starts_with("retention/keep_");
-      if (file.written_ns < began_ns && !describes_location) {
+      // Only the operator deletes the copies that undo a rollback.
+      const bool is_undo_copy = name.starts_with(continuous::kUndoDirectory);
+      if (file.written_ns < began_ns && !describes_location && !is_undo_copy) {
         return scene_.fail("LEAK: " + name + " remains since " + elapsed_text(file.written_ns));
       }
     }
@@ -133,7 +138,7 @@ class World {
 
   void shut_down() {
     scene_.end();
-    for (FollowerService& follower : followers_) follower.kill(0);
+    applications_.reset();
     const int64_t deadline_ns = scene_.now_ns() + kExitNsMax;
     while (scene_.scheduler.thread_count() > 1 && scene_.now_ns() < deadline_ns) {
       scene_.scheduler.sleep(kSecond);
@@ -146,6 +151,7 @@ class World {
 
   Scene scene_;
   Judge judge_{scene_};
+  std::optional<Applications> applications_;
   std::deque<FollowerService> followers_;
   Faults faults_{scene_, judge_, followers_};
 };

@@ -74,7 +74,8 @@ def restore_at_start(operator: Operator) -> None:
 def restore_group(operator: Operator) -> None:
     """A group is deleted by mistake, and is in use again before its keys are restored."""
     nodes = operator.nodes
-    command = ("backup", "restore", save_backup(operator), "--only", GROUP, "--yes", "--continue")
+    command = ("backup", "restore", save_backup(operator), "--only", GROUP, "--yes", "--merge",
+               "--continue")
     operator.delete_group(GROUP)
     with operator.workload.pause:
         operator.group.ledger.permit_rollback()

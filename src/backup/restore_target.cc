@@ -1,0 +1,109 @@
+// The part of Restorer that finds out whether the cluster is in use, and may get this backup.
+
+#include <utility>
+
+#include "backup/answers.h"
+#include "backup/key_span.h"
+#include "backup/relation.h"
+#include "backup/restore.h"
+#include "backup/restore_obstacles.h"
+#include "base/range_groups.h"
+#include "registry/types.h"
+#include "responses/reader.h"
+
+namespace multiraft::backup {
+namespace {
+
+/// `group` is 0 for the sharded keyspace. Counting the keys would take long in a large cluster.
+Result<bool> ask_has_keys(client::Client& client, GroupId group,
+                          const registry::RestoreSpan& span = {}) {
+  std::string target =
+      (group ? "/v1/groups/" + to_string(group) : "/v1") + "/kv?keys_only=true&limit=1";
+  if (!span.end.empty()) target += "&" + key_parameter("end", span.end);
+  for (std::string from = span.start.empty() ? "" : "&" + key_parameter("start", span.start);;) {
+    const auto response = client.call({"GET", target + from, {}, {}, {}});
+    if (!response) return response.status();
+    if (response->status != 200) {
+      Status problem = problem_of(*response);
+      if (problem.code() == StatusCode::kNotFound) return false;
+      return problem;
+    }
+    const boost::json::value page = responses::parse_json(response->body);
+    if (responses::find_field(page, "items") == nullptr) {
+      return Status(StatusCode::kInternal, "the response is not a list of keys");
+    }
+    if (!responses::list_in(page, "items").empty()) return true;
+    const std::string next = responses::text_in(page, "next_page_token");
+    if (next.empty()) return false;
+    from = "&page_token=" + next;
+  }
+}
+
+std::string name_of_keyspace(GroupId group) {
+  return group ? "group " + to_string(group) : "the sharded keyspace";
+}
+
+/// Says why the cluster is in use. Empty if it has no data.
+Result<std::string> find_use(client::Client& client) {
+  const Result<ClusterSurvey> cluster = survey_cluster(client);
+  if (!cluster) return cluster.status();
+  std::vector<GroupId> keyspaces = {GroupId()};
+  for (const auto& [id, group] : cluster->groups) {
+    if (group.store_port == 0) {
+      if (id != registry::kRegistryGroup && !is_range_group(id)) keyspaces.push_back(id);
+      continue;
+    }
+    const Result<GroupKind> kind = ask_group_kind(client, id);
+    if (!kind) return kind.status();
+    if (*kind == GroupKind::kOpenStore) return "store " + to_string(id) + " is open";
+  }
+  for (const GroupId group : keyspaces) {
+    const RestoreNeeds needs =
+        group ? RestoreNeeds{.groups = {{group, 0}}} : RestoreNeeds{.spans = {{"", ""}}};
+    if (!find_restore_obstacle(needs, *cluster).refusal) {
+      if (group == registry::kDefaultGroup && is_default_group_dispensable(client)) continue;
+      return name_of_keyspace(group) + " is unavailable, and may have keys";
+    }
+    const Result<bool> has_keys = ask_has_keys(client, group);
+    if (!has_keys) return has_keys.status();
+    if (*has_keys) return name_of_keyspace(group) + " already has keys";
+  }
+  return std::string();
+}
+
+}  // namespace
+
+Result<std::string> Restorer::find_keys_of_part() {
+  std::vector<std::pair<GroupId, Span>> parts;
+  for (const GroupId group : explicit_groups()) parts.emplace_back(group, Span());
+  for (const Span& keys : scope_.spans) parts.emplace_back(GroupId(), keys);
+  for (const auto& [group, keys] : parts) {
+    const Result<bool> has_keys = ask_has_keys(client_, group, keys);
+    if (!has_keys) return has_keys.status();
+    if (*has_keys) return name_of_keyspace(group) + " already has keys where the backup would go";
+  }
+  return std::string();
+}
+
+Status Restorer::check_target() {
+  if (options_.is_target_new) return Status::ok();
+  RestoreTarget target;
+  // An earlier run of this restore has already chosen this cluster for it.
+  if (journal_.latest_of(source_) == nullptr) {
+    target.relation = check_related(options_.source->describe(), origin_, history_);
+  }
+  if (!is_part() || !target.relation) {
+    Result<std::string> use = find_use(client_);
+    if (!use) return use.status();
+    target.occupied = target.use = std::move(*use);
+  }
+  if (is_part()) {
+    Result<std::string> occupied = find_keys_of_part();
+    if (!occupied) return occupied.status();
+    target.occupied = std::move(*occupied);
+  }
+  if (restores_users()) target.saved_users = access_.users.size();
+  return check_permissions(target, options_.permissions);
+}
+
+}  // namespace multiraft::backup

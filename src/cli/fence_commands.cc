@@ -1,0 +1,94 @@
+// fence: the write fences that rollbacks have set.
+
+#include <absl/strings/str_cat.h>
+
+#include <algorithm>
+
+#include "cli/session.h"
+#include "continuous/fence_client.h"
+
+namespace multiraft::cli {
+namespace {
+
+using continuous::Fence;
+
+Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
+  const Answer answer = session.get("/v1/fences");
+  if (!answer) return answer.exit;
+  const json::value document = answer.json();
+  if (!session.shows_tables()) {
+    session.show("", document);
+    return Exit::kOk;
+  }
+  json::array rows;
+  std::string notes;
+  for (const json::value& fence : list_in(document, "fences")) {
+    rows.push_back(json::object{{"id", text_in(fence, "id")},
+                                {"phase", text_in(fence, "phase")},
+                                {"start", bytes_in(fence, "start")},
+                                {"end", bytes_in(fence, "end")},
+                                {"since", text_in(fence, "created_at")}});
+    // A table would escape the backslashes in the commands of a note.
+    notes += "\n" + printable_message(text_in(fence, "id") + ": " + text_in(fence, "note")) + "\n";
+  }
+  session.write(to_table({{"FENCE", "id"},
+                          {"PHASE", "phase"},
+                          {"START", "start"},
+                          {"END", "end"},
+                          {"SINCE", "since"}},
+                         rows) +
+                notes);
+  return Exit::kOk;
+}
+
+Exit run_fence_lift(Session& session, const Arguments& arguments) {
+  continuous::FenceList list;
+  if (const auto failure = continuous::list_fences(session.client(), list)) {
+    const Exit exit = session.judge(*failure).exit;
+    return exit == Exit::kOk ? explain_backup_error(session, backup::status_of(*failure)) : exit;
+  }
+  const auto found = std::ranges::find(list.fences, arguments.text("FENCE"), &Fence::id);
+  if (found == list.fences.end()) {
+    return session.fail(Exit::kNotFound, "there is no fence " + arguments.text("FENCE") +
+                                             " on keys that you may write; fence list shows them");
+  }
+  Fence fence = *found;
+  const auto is_refused = [&] {
+    return fence.phase == Fence::Phase::kAll && !arguments.has("half-applied");
+  };
+  // A rollback that still runs could begin to write between the list and the lift. It cannot once
+  // the fence has another holder.
+  if (!is_refused() && fence.phase != Fence::Phase::kLifting) {
+    const std::string holder =
+        absl::StrCat("lift-", absl::Hex(session.environment().random_u64(), absl::kZeroPad16));
+    const Status taken = continuous::take_fence_over(session.client(), holder, fence);
+    if (!taken) return explain_backup_error(session, taken);
+  }
+  if (is_refused()) {
+    return session.fail(Exit::kPrecondition,
+                        "the keys behind this fence may be half changed, so it stays. To let "
+                        "clients use them as they are, add --half-applied. Its note says: " +
+                            fence.note);
+  }
+  const Status lifted = continuous::lift_fence(session.client(), fence);
+  return lifted ? Exit::kOk : explain_backup_error(session, lifted);
+}
+
+}  // namespace
+
+std::vector<Command> fence_commands() {
+  return {{"fence list",
+           "Lists the write fences of rollbacks, with the commands that finish or undo them.",
+           {},
+           {},
+           run_fence_list,
+           kShowsCluster},
+          {"fence lift",
+           "Removes a write fence, and stops the rollback that has set it.",
+           {{"FENCE", "its id, as fence list shows it"}},
+           {{"half-applied", "", "even if the rollback has begun to change keys"}},
+           run_fence_lift,
+           kUsesCluster}};
+}
+
+}  // namespace multiraft::cli

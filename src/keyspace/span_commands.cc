@@ -1,0 +1,100 @@
+#include "keyspace/span_commands.h"
+
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/small_limits.h"
+#include "keyspace/history/cut_round.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+constexpr size_t kSpanCommandsAtOnce = 128;
+
+class SpanSender : public std::enable_shared_from_this<SpanSender> {
+ public:
+  SpanSender(RangeCaller& ranges, const Caller& caller, std::vector<SpanCommand> commands,
+             Router::Done<kv::ResultCode> done)
+      : ranges_(ranges),
+        caller_(service::authorized(caller)),
+        open_(std::move(commands)),
+        done_(std::move(done)) {
+    caller_.forwarded = false;  // The ranges of a span have no common node to redirect to.
+  }
+
+  void send_open() {
+    if (std::exchange(is_sending_, true)) return;
+    while (!open_.empty() && under_way_ < limit_of("pin commands", kSpanCommandsAtOnce)) {
+      SpanCommand command = std::move(open_.back());
+      open_.pop_back();
+      if (!failure_ || command.is_sent_after_failure) send(std::move(command));
+    }
+    is_sending_ = false;
+    if (under_way_ > 0) return;
+    done_(std::move(failure_).value_or(Routed<kv::ResultCode>{{kv::ResultCode::kApplied}}));
+  }
+
+ private:
+  void send(SpanCommand command) {
+    ++under_way_;
+    RangeRequest request = command.request;
+    ranges_.call(
+        caller_, std::move(request), RangeCaller::Repeat::kAll,
+        [self = shared_from_this(), command = std::move(command)](RangeReply reply) mutable {
+          self->take(std::move(command), std::move(reply));
+          --self->under_way_;
+          self->send_open();
+        });
+  }
+
+  void take(SpanCommand command, RangeReply reply) {
+    // The range has executed only the first piece of a fence's writes.
+    if (reply.is_ok() && !outcome_of(reply).results.empty()) {
+      reply.border = outcome_of(reply).results.front().value.view();
+    }
+    if (reply.is_ok() && !reply.border.empty()) {
+      MR_COVERAGE("pins: a command follows a split");
+      command.request.span.start = std::move(reply.border);
+      open_.push_back(std::move(command));
+    }
+    if (failure_) return;
+    if (!reply.is_ok()) {
+      service::Error error = reply.error();
+      // The command may be repeated, so its caller need not know whether it was applied.
+      if (error.code == StatusCode::kUnknownOutcome) error.code = StatusCode::kUnavailable;
+      failure_ = {{std::move(error)}, std::move(reply.range)};
+    } else if (outcome_of(reply).code != kv::ResultCode::kApplied) {
+      failure_ = {{outcome_of(reply).code}, std::move(reply.range)};
+    }
+  }
+
+  RangeCaller& ranges_;
+  Caller caller_;
+  std::vector<SpanCommand> open_;
+  Router::Done<kv::ResultCode> done_;
+  size_t under_way_ = 0;
+  bool is_sending_ = false;
+  std::optional<Routed<kv::ResultCode>> failure_;
+};
+
+}  // namespace
+
+std::vector<service::ScanQuery> divide_by_ranges(const service::RangeDirectory& directory,
+                                                 const std::string& start, const std::string& end) {
+  std::vector<service::ScanQuery> parts{{start, end}};
+  for (const service::KeyRange& range : ranges_of_span(directory, start, end)) {
+    if (range.start <= parts.back().start || (!end.empty() && range.start >= end)) continue;
+    parts.back().end = range.start;
+    parts.push_back({range.start, end});
+  }
+  return parts;
+}
+
+void send_span_commands(RangeCaller& ranges, const Caller& caller,
+                        std::vector<SpanCommand> commands, Router::Done<kv::ResultCode> done) {
+  std::make_shared<SpanSender>(ranges, caller, std::move(commands), std::move(done))->send_open();
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,28 @@
+#pragma once
+// A cluster beside production, with applications and an agent of its own.
+
+#include <string>
+#include <utility>
+
+#include "applications.h"
+#include "followers.h"
+#include "scene.h"
+
+namespace multiraft::backup_sim {
+
+/// Both run for as long as this exists.
+struct SecondSite {
+  SecondSite(Scene& scene, Site place, Applications::Pace pace)
+      : site(std::move(place)),
+        applications(scene, site, pace),
+        follower(scene, site, "the follower of " + site.name) {
+    scene.scheduler.spawn(nullptr, [this] { follower.run(); });
+  }
+  ~SecondSite() { follower.remove(); }
+
+  Site site;
+  Applications applications;
+  FollowerService follower;
+};
+
+}  // namespace multiraft::backup_sim
