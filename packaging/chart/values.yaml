@@ -82,6 +82,18 @@ backup:
   nodeSelector: {}
   tolerations: []
 
+# A Job that restores a backup into a new cluster. It uses the key, the S3 settings and the
+# placement that `backup` has.
+restore:
+  # s3://BUCKET/PREFIX. Without a location, there is no Job.
+  location: ""
+  # A time such as "2030-01-31T12:00:00Z". Empty means the newest restore point.
+  at: ""
+  # The Secret with the file `admin.token` of the new cluster.
+  adminSecret: multiraft-security-admin
+  # Further options of `multiraftctl backup restore`, such as --parallel=16.
+  extraArgs: []
+
 monitoring:
   # Creates a PodMonitor and a PrometheusRule with the alerts. Both need the Prometheus Operator.
   enabled: false

@@ -47,7 +47,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: "multiraft:0.5.0"
+          image: "multiraft:0.6.0-dev"
           command: [multiraftctl, backup, follow]
           args:
             - "s3://BUCKET/PREFIX"

@@ -122,7 +122,7 @@ spec:
       initContainers:
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
-          image: "multiraft:0.5.0"
+          image: "multiraft:0.6.0-dev"
           command:
             - /usr/share/multiraft/container/find-zone
             - /etc/multiraft/zone/name
@@ -151,7 +151,7 @@ spec:
       # END ZONES
       containers:
         - name: multiraft
-          image: "multiraft:0.5.0"
+          image: "multiraft:0.6.0-dev"
           command: [/usr/share/multiraft/container/start-node]
           env:
             - name: CLUSTER_SIZE
@@ -236,7 +236,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a Job cannot be changed, so another pod gets another name.
-  name: multiraft-security-2a343f10
+  name: multiraft-security-20f0f162
 spec:
   ttlSecondsAfterFinished: 30
   template:
@@ -251,7 +251,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
-          image: "multiraft:0.5.0"
+          image: "multiraft:0.6.0-dev"
           command:
             - /usr/share/multiraft/container/create-secret
             - multiraft-security

@@ -329,17 +329,51 @@ groups:
         annotations:
           summary: 'The cluster has had no backup since it was restored'
           description: 'Start a backup, or run multiraftctl backup forget {{ $labels.name }}; see docs/operate/health.md, "Backups"'
-      # Enable this rule if you run `backup save` on a schedule. 26 hours suit a daily backup.
-      # - alert: MultiraftBackupOverdue
-      #   expr: >-
-      #     min without (instance, pod) (multiraft_backup_age_seconds{name="save"}) > 26 * 3600
-      #     or absent(multiraft_backup_age_seconds{name="save"})
-      #   for: 5m
-      #   labels:
-      #     severity: warning
-      #   annotations:
-      #     summary: 'No scheduled backup has succeeded for 26 hours'
-      #     description: 'Check the job that runs multiraftctl backup save'
+      - alert: MultiraftBackupOverdue
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_overdue"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The newest backup is older than 26 hours'
+          description: 'Check the job that runs multiraftctl backup save; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupOtherHistory
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_other_history"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has the history before this cluster was copied or rewound'
+          description: 'It gets no restore points until you decide; run multiraftctl health; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupLastPointFailed
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_last_point_failed"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The agent of the backup {{ $labels.name }} has stopped without saving the last writes'
+          description: 'Keep the cluster running, and start the agent again; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupUnverified
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_unverified"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The files of the backup {{ $labels.name }} have not been verified in time'
+          description: 'Read the log of its agent, or run multiraftctl backup verify; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupAgentOld
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_agent_old"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The agent of the backup {{ $labels.name }} is older than the cluster'
+          description: 'Restart it with the version of the nodes; see docs/operate/health.md, "Backups"'
       - alert: MultiraftStoreNearQuota
         expr: >-
           max without (instance, pod) (multiraft_etcd_store_size_bytes / multiraft_etcd_store_quota_bytes) > 0.8

@@ -69,8 +69,8 @@ def files_in(directory):
     return {path.name: path.read_bytes() for path in directory.iterdir()}
 
 
-def start_follower(stack, nodes, pod, secrets, issue_token=None):
-    """Starts the container of `pod`, with its volumes below the directory `root`."""
+def container_words(nodes, pod, secrets, issue_token=None):
+    """The command line of the container of `pod`, with its volumes below the directory `root`."""
     (container,) = pod["containers"]
     root = nodes.folder / "root"
     volumes = {volume["name"]: volume for volume in pod["volumes"]}
@@ -93,7 +93,11 @@ def start_follower(stack, nodes, pod, secrets, issue_token=None):
         variables |= secrets[source["secretRef"]["name"]]
     words = [*map("=".join, variables.items()), *container["command"], *container["args"]]
     words = [word.replace("=/", f"={root}/") for word in words]
-    start(stack, [*as_client(nodes), "env", "-i", f"PATH={PATH}", *words],
+    return ["env", "-i", f"PATH={PATH}", *words]
+
+
+def start_follower(stack, nodes, pod, secrets, issue_token=None):
+    start(stack, [*as_client(nodes), *container_words(nodes, pod, secrets, issue_token)],
           nodes.folder / "follower.log")
 
 

@@ -13,16 +13,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: multiraft-backup}
     spec:
-      {{- include "multiraft.optionalPodFields" (list . $backup) }}
-      serviceAccountName: multiraft-backup
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "multiraft.backupPodFields" . }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -42,13 +33,7 @@ spec:
             {{- with $backup.keep }}
             - --keep={{ . }}
             {{- end }}
-            - --key-file=/etc/multiraft/backup/key
-            {{- with $backup.s3.endpoint }}
-            - {{ printf "--s3-endpoint=%s" . | quote }}
-            {{- end }}
-            {{- with $backup.s3.region }}
-            - {{ printf "--s3-region=%s" . | quote }}
-            {{- end }}
+            {{- include "multiraft.locationArgs" $backup }}
             {{- range $backup.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -56,52 +41,11 @@ spec:
             - {name: MULTIRAFTCTL_ENDPOINTS, value: "multiraft:9090"}
             - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/ca/ca.crt}
             - {name: MULTIRAFTCTL_TOKEN_FILE, value: /etc/multiraft/backup/token}
-            - {name: TMPDIR, value: /var/tmp}
-            {{- with $backup.s3.roleArn }}
-            - {name: AWS_ROLE_ARN, value: {{ quote . }}}
-            - {name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/multiraft/identity/token}
-            {{- end }}
-            {{- with $backup.s3.stsEndpoint }}
-            - {name: AWS_ENDPOINT_URL_STS, value: {{ quote . }}}
-            {{- end }}
-            {{- range $name, $value := $backup.env }}
-            - {name: {{ quote $name }}, value: {{ include "multiraft.text" $value }}}
-            {{- end }}
-          {{- with $backup.s3.keysSecret }}
-          envFrom:
-            - secretRef: {name: {{ quote . }}}
-          {{- end }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          resources:
-            {{- toYaml $backup.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: credentials, mountPath: /etc/multiraft/backup, readOnly: true}
-            - {name: ca, mountPath: /etc/multiraft/ca, readOnly: true}
-            - {name: scratch, mountPath: /var/tmp}
-            {{- if $backup.s3.roleArn }}
-            - {name: identity, mountPath: /etc/multiraft/identity, readOnly: true}
-            {{- end }}
+            {{- include "multiraft.backupContainerFields" $backup }}
       volumes:
-        - name: credentials
-          secret: {secretName: {{ quote $backup.secret }}, defaultMode: 0440}
-        # The agents see only this file of the nodes' Secret.
-        - name: ca
-          secret:
-            secretName: multiraft-security
-            items: [{key: ca.crt, path: ca.crt}]
-        - name: scratch
-          emptyDir: {}
-        {{- if $backup.s3.roleArn }}
-        # Because of its audience, Kubernetes itself does not accept this token.
-        - name: identity
-          projected:
-            sources:
-              - serviceAccountToken: {path: token, audience: sts.amazonaws.com}
-        {{- end }}
+        {{- include "multiraft.backupVolumes" $backup }}
+{{- end }}
+{{- if or $backup.location (.Values.restore).location }}
 ---
 # It has no permissions in Kubernetes. A role for S3 can trust it.
 apiVersion: v1

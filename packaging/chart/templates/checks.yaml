@@ -37,7 +37,7 @@
   {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
     {{- fail "backup.location must have the form s3://BUCKET/PREFIX, because the backup agents have no volume" }}
   {{- end }}
-  {{- if and (not .location) (compact (values .s3)) }}
+  {{- if and (not .location) (not ($.Values.restore).location) (compact (values .s3)) }}
     {{- fail "backup.s3 is set, but there would be no backup; also set backup.location" }}
   {{- end }}
   {{- range $name, $value := pick . "every" "baseEvery" "keep" }}
@@ -62,6 +62,26 @@
   {{- end }}
   {{- if and .s3.stsEndpoint (not .s3.roleArn) }}
     {{- fail "backup.s3.stsEndpoint is only used to assume a role; also set backup.s3.roleArn" }}
+  {{- end }}
+{{- end }}
+
+{{- with .Values.restore }}
+  {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
+    {{- fail "restore.location must have the form s3://BUCKET/PREFIX, because the restore Job has no volume" }}
+  {{- end }}
+  {{- if and (not .location) (or .at .extraArgs) }}
+    {{- fail "restore.at or restore.extraArgs is set, but there would be no restore; also set restore.location" }}
+  {{- end }}
+  {{- if and .location (eq (trimSuffix "/" .location) (trimSuffix "/" ($.Values.backup.location | default ""))) }}
+    {{- fail "a restored cluster cannot continue the backup that it came from; give backup.location a new prefix" }}
+  {{- end }}
+  {{- if and .at (not (regexMatch `^[0-9]{4}-?[0-9]{2}-?[0-9]{2}` .at)) }}
+    {{- fail "restore.at must be a time such as 2030-01-31T12:00:00Z, so that each pod of the Job chooses the same restore point" }}
+  {{- end }}
+  {{- range .extraArgs }}
+    {{- if regexMatch `^--(merge|again|other-cluster|add-users|replace|prefix|to-prefix)(=|$)` . }}
+      {{- fail (printf "restore.extraArgs: the Job can run again at any upgrade, so it only restores into a new cluster; remove %s" .) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 
