@@ -99,6 +99,13 @@ enum class Feature : uint32_t {
   kWriteFences = 7,   ///< A rollback closes a span of keys to other writers.
   kRisingLoads = 7,   ///< A load gives new ETags to keys that the cluster may have had before.
   kBackupChecks = 7,  ///< The record of a backup has its gaps, and the results of its own checks.
+  kConditionalChanges = 7,   ///< Changes of users, rules and stores can be conditional.
+  kGrantsEndWithGroups = 7,  ///< The deletion of a group withdraws the grants that name it.
+  kGrowingGroups = 7,        ///< The registry marks groups whose members the cluster chose.
+  kAcceptedLosses = 7,       ///< Lost keys stay closed until an operator accepts the loss.
+  kRisingStores = 7,         ///< A new epoch raises the revisions of stores.
+  kRevokingRecoveries = 7,   ///< A recovery revokes the keys of the nodes that it removes.
+  kFeedProgress = 7,         ///< Only the consumer of a lost feed clears its alarm.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }
