@@ -9,5 +9,5 @@ mr_testing(mr_placement_testing SOURCES testing/small_cluster.cc DEPS mr_placeme
 
 mr_test(placement_test
   SOURCES explain_test.cc fit_test.cc merge_test.cc planner_options_test.cc planner_property_test.cc
-          planner_test.cc repair_test.cc rule_test.cc score_test.cc choice_test.cc zones_test.cc
+          planner_test.cc repair_test.cc rule_test.cc score_test.cc choice_test.cc zones_test.cc growth_test.cc
   DEPS mr_placement_testing rapidcheck rapidcheck_gtest)

@@ -129,11 +129,23 @@ class Pair {
     return nullptr;
   }
 
+  /// True if the cluster has two nodes, and each has the same role in both ranges.
+  bool are_on_two_nodes() const {
+    const auto is_in_right = [&](const Replica& replica) {
+      const Replica* other = right_.replica_on(replica.member.node);
+      return other != nullptr && other->member.role == replica.member.role;
+    };
+    return options_.skips_two_voters && round_.overview().nodes == 2 &&
+           left_.replicas.size() == 2 && right_.replicas.size() == 2 &&
+           std::ranges::all_of(left_.replicas, is_in_right);
+  }
+
   /// A merge needs an answer from every replica, and writes to the right range wait meanwhile.
   Hindrance of_members(const RangeState& range) const {
     if (!range.lagging.empty()) return kMemberUnwell;
+    const bool is_pair = are_on_two_nodes();
     for (const Replica& replica : range.replicas) {
-      if (replica.member.role != Role::kVoter) return "one of them has a learner";
+      if (replica.member.role != Role::kVoter && !is_pair) return "one of them has a learner";
       const NodeState& node = node_of(replica);
       if (node.standing.is_silent || node.facts.stalled || node.facts.leaving) {
         return kMemberUnwell;
@@ -142,6 +154,7 @@ class Pair {
     Fit fit = fit_of(model_, range);
     // A range that is on every node of a small cluster has no repair to wait for.
     if (fit.missing > 0 && range.replicas.size() == model_.lasting_labels().size()) fit.missing = 0;
+    if (is_pair && wanted_by(model_, range).voters >= 3) fit.wrong_roles = 0;
     return fit.is_met() ? nullptr : "one of them does not meet its rule";
   }
 

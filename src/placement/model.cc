@@ -56,7 +56,9 @@ std::vector<Member> after(std::vector<Member> members, const Action& action) {
       member_on(members, action.from).phase = Phase::kLeaving;
       break;
     case ActionKind::kChangeRole:
-      member_on(members, action.to) = {action.to, action.role, Phase::kChanging};
+      for (const NodeId node : {action.to, action.also}) {
+        if (node) member_on(members, node) = {node, action.role, Phase::kChanging};
+      }
       if (action.from) {
         member_on(members, action.from) = {action.from, Role::kLearner, Phase::kChanging};
       }
@@ -408,8 +410,11 @@ RangeIndex Model::put_range(const Range& given) {
   }
   range.sticky = given.sticky;
   range.has_automatic_start = given.has_automatic_start;
+  const bool is_managed = given.is_managed || is_range_group(given.id);
   const bool has_new_target =
-      std::exchange(range.target_voters, given.target_voters) != given.target_voters;
+      range.target_voters != given.target_voters || range.is_managed != is_managed;
+  range.target_voters = given.target_voters;
+  range.is_managed = is_managed;
   const auto planned = planned_.find(index);
   if (planned != planned_.end()) {
     const ActionKind kind = planned->second.kind;

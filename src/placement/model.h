@@ -40,6 +40,7 @@ struct RangeState {
   bool sticky = false;
   bool has_automatic_start = false;
   uint32_t target_voters = 0;  ///< See Range.
+  bool is_managed = false;     ///< See Range. True for every range of the keyspace.
 
   bool has_load = false;
   bool is_measured = false;

@@ -98,8 +98,9 @@ void Planner::State::check(RangeIndex index) {
   if (fit.missing > 0 && std::ranges::any_of(range.replicas, is_dead)) damaged_.add(model_, index);
   if (fit.departing > 0) departing_.add(model_, index);
   // A range that breaks its rule is repaired from `unmet_`, which spreads its voters too.
+  const uint32_t wrong_roles = range.is_managed ? fit.wrong_roles : 0;
   const bool needs_repair =
-      is_range_group(range.id) ? !fit.is_met() : fit.missing + fit.departing > 0;
+      is_range_group(range.id) ? !fit.is_met() : fit.missing + fit.departing + wrong_roles > 0;
   const bool may_spread = is_range_group(range.id) || overview_.can_survive_a_zone();
   if (fit.zone_excess > 0 && !needs_repair && may_spread) exposed_.add(model_, index);
   if (needs_repair) unmet_.add(model_, index);
@@ -198,8 +199,8 @@ void Planner::State::give_up_stuck_moves(Round& round) {
     // Changes of explicit groups belong to their users, except for a repair or a refill whose new
     // node is dead.
     if (!is_range_group(range.id)) {
-      const bool replaces =
-          options_.explicit_groups && leaving != nullptr && is_due_to_move(model_, range, *leaving);
+      const bool replaces = (options_.explicit_groups || range.is_managed) && leaving != nullptr &&
+                            is_due_to_move(model_, range, *leaving);
       const bool is_repair = replaces || (range.target_voters != 0 && leaving == nullptr);
       if (!is_repair || !is_dead) continue;
     }

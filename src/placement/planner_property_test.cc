@@ -16,6 +16,7 @@ constexpr uint64_t kMinuteMs = 60'000;
 struct AnyCluster {
   SmallCluster cluster;
   Rule rule;
+  bool skips_two_voters = false;
 };
 
 /// Healthy, dead, leaving, drained and slow nodes with disks of any size, and ranges that were
@@ -24,7 +25,9 @@ AnyCluster any_cluster() {
   const auto number = [](uint64_t least, uint64_t most) {
     return *rc::gen::inRange<uint64_t>(least, most + 1);
   };
-  AnyCluster any{SmallCluster({}, number(1, 1000)), default_rule()};
+  const bool skips_two_voters = number(0, 3) != 0;
+  AnyCluster any{SmallCluster({.skips_two_voters = skips_two_voters}, number(1, 1000)),
+                 default_rule(), skips_two_voters};
   SmallCluster& cluster = any.cluster;
   any.rule.voters = static_cast<uint32_t>(number(1, 3));
   any.rule.learners = static_cast<uint32_t>(number(0, 1));
@@ -33,7 +36,7 @@ AnyCluster any_cluster() {
   if (number(0, 2) == 0) any.rule.leaders = {Constraint::parse("zone=1").value()};
   cluster.planner().set_rules({any.rule});
 
-  const uint64_t nodes = number(3, 9);
+  const uint64_t nodes = number(2, 9);
   for (uint64_t node = 1; node <= nodes; ++node) {
     const std::string zone = "zone=" + std::to_string(number(1, 4));
     cluster.add_node(node, zone + (number(0, 4) == 0 ? ",disk=hdd" : ",disk=ssd"),
@@ -151,7 +154,11 @@ RC_GTEST_PROP(Planner, EveryAction_ImprovesAndEndangersNothing, ()) {
     std::set<GroupId> ranges;
     for (const Action& action : actions) {
       RC_ASSERT(ranges.insert(action.range).second);
+      const Voters before = voters_of(cluster, cluster.ranges().at(action.range));
       check_and_finish(cluster, any.rule, action);
+      if (any.skips_two_voters && any.rule.voters == 3 && before.all == 1 && before.staying == 1) {
+        RC_ASSERT(voters_of(cluster, cluster.ranges().at(action.range)).all != 2U);
+      }
     }
     actions_total += actions.size();
     // Each replica moves only a few times: for its rule, and for balance.

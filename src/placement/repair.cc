@@ -13,7 +13,7 @@ namespace {
 /// True if the present members stay whatever happens to their nodes. Missing voters are still
 /// added.
 bool is_left_to_users(const Round& round, const RangeState& range) {
-  return !is_range_group(range.id) && !round.options().explicit_groups;
+  return !range.is_managed && !round.options().explicit_groups;
 }
 
 class Repair {
@@ -27,6 +27,7 @@ class Repair {
 
   Step next() const {
     if (fit_.is_perfect()) return {};
+    if (const Step step = promote_two(); step.action) return step;
     if (round_.options().essentials_only && !is_essential()) return {{}, Obstacle::kOff};
     if (!has_majority(model_, range_)) return {{}, Obstacle::kNoMajority};
     if (is_left_to_users(round_, range_)) {
@@ -40,9 +41,9 @@ class Repair {
     if (range_.replicas.size() < wanted_.all()) return or_spread_voters(grow());
     if (fit_.missing > 0) return or_spread_voters(replace(Presence::kDead));
     if (fit_.departing > 0) return or_spread_voters(make_do());
+    if (range_.is_managed && fit_.wrong_roles > 0) return change_role(voters() < wanted_.voters);
     // The remaining checks are about rules, which explicit groups do not have.
     if (!is_range_group(range_.id)) return fit_.zone_excess > 0 ? spread_voters() : Step{};
-    if (fit_.wrong_roles > 0) return change_role(voters() < wanted_.voters);
     const Step step = spread_voters();
     return step.obstacle == Obstacle::kNoNode ? replace(Presence::kLive) : step;
   }
@@ -98,6 +99,40 @@ class Repair {
 
   Step act(ActionKind kind, NodeId from, NodeId to, Role role, Reason reason) const {
     return {Action{kind, range_.id, from, to, role, {}, reason}};
+  }
+
+  /// True if the range has one voter, and must not get a second one without a third. A voter whose
+  /// node is leaving does get a second one, which is its successor.
+  bool keeps_single_voter() const {
+    if (!round_.options().skips_two_voters || !range_.is_managed) return false;
+    return voters() == 1 && wanted_.voters >= 3 &&
+           std::ranges::any_of(range_.replicas, [&](const Replica& replica) {
+             return is_voter(replica) && !node_of(replica).facts.leaving;
+           });
+  }
+
+  /// Goes from one voter to three in one change, if two learners can vote.
+  Step promote_two() const {
+    if (!keeps_single_voter()) return {};
+    const bool can_change = has_majority(model_, range_) && !range_.is_changing();
+    if (!can_change) return {};
+    const auto can_vote = [&](const Replica& replica) {
+      return !is_voter(replica) && !is_silent(replica) && !node_of(replica).facts.leaving;
+    };
+    Step best;
+    std::pair<int, Fit> best_rank;
+    for (const Replica& one : range_.replicas) {
+      for (const Replica& other : range_.replicas) {
+        if (&one >= &other || !can_vote(one) || !can_vote(other)) continue;
+        const int unwell = (is_well(one) ? 0 : 1) + (is_well(other) ? 0 : 1);
+        const std::pair rank(unwell, fit_with_other_role(one, &other));
+        if (best.action && best_rank <= rank) continue;
+        best = act(ActionKind::kChangeRole, {}, one.member.node, Role::kVoter, Reason::kRole);
+        best.action->also = other.member.node;
+        best_rank = rank;
+      }
+    }
+    return best;
   }
 
   /// A learner has the data already, so it takes over from a dead voter before that one goes.
@@ -197,7 +232,8 @@ class Repair {
   }
 
   Step add() const {
-    const Role role = voters() < wanted_.voters ? Role::kVoter : Role::kLearner;
+    const bool votes = voters() < wanted_.voters && !keeps_single_voter();
+    const Role role = votes ? Role::kVoter : Role::kLearner;
     const auto choice = Vacancy(model_, range_, role).best_in_need(round_);
     if (!choice) return {{}, Obstacle::kNoNode};
     if (choice->waits || !may_copy()) return {{}, Obstacle::kNodesReceive};
@@ -211,9 +247,10 @@ class Repair {
       const Step step = replace(Presence::kDeparting);
       if (step.obstacle != Obstacle::kNoNode) return step;
     }
-    // The learners of an explicit group were chosen not to vote.
-    if (!is_range_group(range_.id) || voters() == range_.replicas.size())
+    // The learners that an operator has named were chosen not to vote.
+    if (!range_.is_managed || voters() == range_.replicas.size() || keeps_single_voter()) {
       return {{}, Obstacle::kNoNode};
+    }
     // The registry removes the replicas of leaving nodes only once a node that stays has a voter.
     if (voters() < wanted_.voters || lacks_a_staying_voter()) return change_role(/*promotes=*/true);
     return {{}, Obstacle::kNoNode};
@@ -264,6 +301,7 @@ class Repair {
   }
 
   Step change_role(bool promotes) const {
+    if (promotes && keeps_single_voter()) return {{}, Obstacle::kMemberSilent};
     const Replica* best = nullptr;
     std::tuple<bool, Fit, bool, bool> best_rank;
     for (const Replica& replica : range_.replicas) {

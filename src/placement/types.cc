@@ -28,6 +28,7 @@ std::string Action::to_string() const {
   if (right) text += " with range " + multiraft::to_string(right);
   if (from) text += " from node " + multiraft::to_string(from);
   if (to) text += " to node " + multiraft::to_string(to);
+  if (also) text += " and node " + multiraft::to_string(also);
   if (!key.empty()) text += " at \"" + key + "\"";
   text += ": ";
   text += reason_name(reason);

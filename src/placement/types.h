@@ -63,6 +63,8 @@ struct Range {
   /// For an explicit group that has lost voters: how many it should have. 0: those in `members`.
   uint32_t target_voters = 0;
   bool has_automatic_start = false;  ///< No operator has set the boundary at `start`.
+  /// For an explicit group: the cluster chooses its members, so it is repaired like a range.
+  bool is_managed = false;
   friend bool operator==(const Range&, const Range&) = default;
 };
 
@@ -124,6 +126,7 @@ struct Action {
   std::string key = {};  ///< Only for kDivide.
   Reason reason = Reason::kBalance;
   GroupId right = {};  ///< Only for kMerge: the range that begins where `range` ends.
+  NodeId also = {};    ///< Only for kChangeRole: a second learner that gets a vote.
 
   /// "move replica of range 7 from node 1 to node 4: dead_node"
   std::string to_string() const;
@@ -135,9 +138,12 @@ struct Options {
   /// Only adds missing replicas and empties nodes that leave the cluster.
   bool essentials_only = false;
   /// Also replace replicas of explicit groups on dead nodes, move their voters out of a zone that
-  /// has too many, and balance their leaders. Otherwise explicit groups only count as load of their
-  /// nodes, and get the voters that their target lacks.
+  /// has too many, and balance their leaders. Otherwise explicit groups that are not managed only
+  /// count as load of their nodes, and get the voters that their target lacks.
   bool explicit_groups = false;
+  /// A single voter that should have two or more others gets learners, until two of them can vote
+  /// at once. With two voters, the range would stop when either node fails.
+  bool skips_two_voters = false;
   /// Size at which a range is split. Tolerances and minimum sizes are derived from it.
   uint64_t range_bytes_max = uint64_t{128} << 20;
   uint64_t dead_after_ms = 300'000;  ///< A silent node's replicas are replaced after this.

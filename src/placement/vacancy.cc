@@ -30,6 +30,8 @@ Headcount wanted_by(const Model& model, const RangeState& range) {
     ++(replica.member.role == Role::kVoter ? given.voters : given.learners);
   }
   given.voters = std::max(given.voters, range.target_voters);
+  // The learners of a managed group only wait for their votes.
+  if (range.is_managed) given.learners = 0;
   return given;
 }
 

@@ -96,7 +96,7 @@ void SmallCluster::finish(const Action& action) {
       break;
     case ActionKind::kChangeRole:
       for (Member& member : range.members) {
-        if (member.node == action.to) member.role = action.role;
+        if (member.node == action.to || member.node == action.also) member.role = action.role;
         if (member.node == action.from) member.role = Role::kLearner;
       }
       break;
