@@ -34,9 +34,11 @@ bool has_backup_users(const RegistryView& view) {
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
 }
 
-bool has_voters_to_regain(const RegistryView& view) {
+/// True if this field is not zero in some group.
+template <class Field>
+bool any_group_has(const RegistryView& view, Field GroupRecord::*field) {
   bool found = false;
-  view.for_each_group([&](const GroupRecord& group) { found |= group.voters_to_regain != 0; });
+  view.for_each_group([&](const GroupRecord& group) { found |= group.*field != Field(); });
   return found;
 }
 
@@ -45,12 +47,13 @@ uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purp
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view) ||
-       view.epoch() != Epoch())) {
+       view.epoch() != Epoch() || any_group_has(view, &GroupRecord::is_managed))) {
     return kZonesVersion;
   }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
-      (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
-       !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
+      (purpose == RegistryWriter::Purpose::kSnapshot ||
+       any_group_has(view, &GroupRecord::voters_to_regain) || !view.keys()->revoked.empty() ||
+       !view.keys()->pending.empty())) {
     return kSectionsVersion;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -80,6 +83,7 @@ constexpr uint8_t kStickyFlag = 8;
 constexpr uint8_t kStoreFlag = 16;          ///< From version 5 on.
 constexpr uint8_t kEtcdSnapshotsFlag = 32;  ///< From version 6 on, and only for a store.
 constexpr uint8_t kAutomaticFlag = 64;      ///< From version 7 on, and only for group 1.
+constexpr uint8_t kManagedFlag = 128;       ///< From version 7 on, and only for an explicit group.
 
 // Flags of a node (since version 4).
 constexpr uint8_t kDrainingFlag = 1;
@@ -140,7 +144,8 @@ void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
                           (merges ? kMergeFlag : 0) | (is_sticky ? kStickyFlag : 0) |
                           (group.store ? kStoreFlag : 0) |
                           (has_etcd_snapshots ? kEtcdSnapshotsFlag : 0) |
-                          (group.is_automatic && version >= kZonesVersion ? kAutomaticFlag : 0)));
+                          (group.is_automatic && version >= kZonesVersion ? kAutomaticFlag : 0) |
+                          (group.is_managed && version >= kZonesVersion ? kManagedFlag : 0)));
   if (group.takeover) io(group.takeover->from, group.takeover->to);
   if (group.store) io(*group.store);
   if (!group.range) return;
@@ -183,8 +188,11 @@ void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
       flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
   if ((flags & kStoreFlag) && version >= kSectionsVersion) allowed |= kEtcdSnapshotsFlag;
   if (group.id == kDefaultGroup && version >= kZonesVersion) allowed |= kAutomaticFlag;
+  const bool is_explicit = group.id != kRegistryGroup && !(flags & kRangeFlag);
+  if (is_explicit && !(flags & kAutomaticFlag) && version >= kZonesVersion) allowed |= kManagedFlag;
   io.require((flags & ~allowed) == 0);
   group.is_automatic = flags & kAutomaticFlag;
+  group.is_managed = flags & kManagedFlag;
   if (flags & kTakeoverFlag) {
     Takeover& takeover = group.takeover.emplace();
     io(takeover.from, takeover.to);

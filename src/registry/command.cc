@@ -29,6 +29,10 @@ bool has_targets(const CreateGroups& c) {
                              [](const NewGroup& group) { return group.target_voters != 0; });
 }
 
+bool has_managed_groups(const CreateGroups& c) {
+  return std::ranges::any_of(c.groups, &NewGroup::is_managed);
+}
+
 bool has_snapshot_formats(const CreateGroups& c) {
   return std::ranges::any_of(
       c.groups, [](const NewGroup& group) { return group.snapshot_format.has_value(); });
@@ -84,13 +88,16 @@ struct CommandFields {
     io(c.groups);
     // Stores, targets and formats follow the list of groups only if there are any, so that older
     // versions can read the other commands.
-    if (!continues(creates_stores(c) || has_targets(c) || has_snapshot_formats(c))) return;
+    const bool has_formats = has_snapshot_formats(c) || has_managed_groups(c);
+    if (!continues(creates_stores(c) || has_targets(c) || has_formats)) return;
     for (NewGroup& group : c.groups) io(group.store);
-    if (!continues(has_targets(c) || has_snapshot_formats(c))) return io.require(creates_stores(c));
+    if (!continues(has_targets(c) || has_formats)) return io.require(creates_stores(c));
     for (NewGroup& group : c.groups) io(group.target_voters);
-    if (!continues(has_snapshot_formats(c))) return io.require(has_targets(c));
+    if (!continues(has_formats)) return io.require(has_targets(c));
     for (NewGroup& group : c.groups) io(group.snapshot_format);
-    io.require(has_snapshot_formats(c));
+    if (!continues(has_managed_groups(c))) return io.require(has_snapshot_formats(c));
+    for (NewGroup& group : c.groups) io(group.is_managed);
+    io.require(has_managed_groups(c));
   }
   void operator()(DeleteGroup& c) { io(c.group, c.now_ms); }
   void operator()(ReplicasDestroyed& c) { io(c.replicas); }
@@ -272,6 +279,7 @@ uint32_t version_needed(const RegistryCommand& command) {
   const auto* creation = std::get_if<CreateGroups>(&command);
   const auto* update = std::get_if<ChangeStore>(&command);
   if (update && update->change.snapshot_format) return version_of(Feature::kEtcdSnapshots);
+  if (creation && has_managed_groups(*creation)) return version_of(Feature::kGrowingGroups);
   if (creation && has_snapshot_formats(*creation)) return version_of(Feature::kEtcdSnapshots);
   if (creation && has_targets(*creation)) return version_of(Feature::kVoterTargets);
   if (creation && creates_stores(*creation)) return version_of(Feature::kStores);

@@ -154,8 +154,9 @@ struct NewGroup {
   uint32_t target_voters = 0;
 
   static constexpr size_t kEncodedBytesMin = 12;
-  /// For a store. The default is etcd's format if the cluster version allows it. Encoded last.
+  /// For a store. The default is etcd's format if the cluster version allows it. Encoded next.
   std::optional<SnapshotFormat> snapshot_format = {};
+  bool is_managed = false;  ///< See GroupRecord. Encoded behind all formats.
   friend bool operator==(const NewGroup&, const NewGroup&) = default;
 };
 

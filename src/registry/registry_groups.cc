@@ -132,6 +132,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   }
   GroupRecord group = found_group(id, voters);
   if (wanted.target_voters > voters.size()) group.voters_to_regain = wanted.target_voters;
+  group.is_managed = wanted.is_managed;
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
   if (wanted.store) group.store = new_store(group.founders.front());
   edit().put_group(std::move(group));

@@ -139,6 +139,9 @@ struct GroupRecord {
   /// Only for kDefaultGroup, from Feature::kZones on. No operator has changed its members, so the
   /// cluster decides which of them vote.
   bool is_automatic = false;
+  /// Only for an explicit group, from Feature::kGrowingGroups on. The cluster has chosen its
+  /// members, so placement adds and replaces them. It excludes `is_automatic`.
+  bool is_managed = false;
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }
