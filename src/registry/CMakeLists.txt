@@ -1,9 +1,9 @@
 mr_module(registry COLD
   PUBLIC codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
          targets.h types.h view.h key_table.h recovery_marks.h restore.h node_choice.h lost_disks.h
-         feed.h backup.h skipped_serials.h successors.h epoch.h fence.h
+         feed.h backup.h skipped_serials.h successors.h epoch.h fence.h single_voter.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
-          codec_targets.cc registry_targets.cc recovery_marks.cc
+          codec_targets.cc registry_targets.cc recovery_marks.cc single_voter.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc
           registry_restores.cc former_ports.cc lost_disks.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
@@ -20,5 +20,6 @@ mr_test(registry_test
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
           registry_keys_test.cc registry_zones_test.cc registry_requesters_test.cc
           registry_feeds_test.cc registry_backups_test.cc registry_successors_test.cc
+          single_voter_test.cc
           registry_epochs_test.cc registry_fences_test.cc
   DEPS mr_registry mr_env_sim absl::strings rapidcheck rapidcheck_gtest)

@@ -12,6 +12,7 @@
 #include "registry/codec.h"
 #include "registry/lost_disks.h"
 #include "registry/rules.h"
+#include "registry/single_voter.h"
 #include "registry/skipped_serials.h"
 
 namespace multiraft::registry {
@@ -185,7 +186,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
   if (stays_out) return outcome;
   GroupRecord initial = *view_->group(c.initial_group);
   if (!initial.member_on(c.node)) {
-    add_member(initial, take_serial(c.node), true);
+    add_joining_member(*view_, initial, take_serial(c.node));
     edit().put_group(std::move(initial));
   }
   return outcome;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "registry/registry.h"
@@ -24,6 +25,15 @@ bool has_only_settled_voters(const GroupRecord& range) {
   return !range.takeover && std::ranges::all_of(range.members, [](const MemberRecord& member) {
     return member.voter && member.confirmed && !member.leaving;
   });
+}
+
+/// True if the members allow a merge. The ranges of a cluster of two nodes have a voter and a
+/// learner.
+bool has_mergeable_members(const RegistryView& view, const GroupRecord& range) {
+  if (has_only_settled_voters(range)) return true;
+  const auto is_settled = [](const MemberRecord& each) { return each.confirmed && !each.leaving; };
+  return has_feature(view.cluster_version(), Feature::kGrowingGroups) && !range.takeover &&
+         range.members.size() == 2 && std::ranges::all_of(range.members, is_settled);
 }
 
 /// What has to change so that `right` has the nodes of `left`.
@@ -61,7 +71,9 @@ RegistryOutcome Registry::judge_merge(const GroupRecord& left, const GroupRecord
       return in_progress(*move);
     }
     if (range->differs()) return replicas_differ(range->id);
-    if (!has_only_settled_voters(*range)) {
+    // The move that aligns two ranges knows only voters.
+    const bool is_aligned = places_of(left) == places_of(right);
+    if (is_aligned ? !has_mergeable_members(*view_, *range) : !has_only_settled_voters(*range)) {
       return conflict(range_text(*range) +
                       " has learners, or members that are joining or leaving: only ranges with "
                       "nothing but voters are merged");
@@ -133,10 +145,11 @@ void Registry::follow_merge(OperationRecord operation) {
   if (left->range->is_locked()) return;
   const MergeRecord merge = *left->range->merge;
   const GroupRecord& right = *view_->group(merge.right);
-  if (places_of(*left) != places_of(right) || !has_only_settled_voters(*left) || right.takeover) {
+  if (places_of(*left) != places_of(right) || !has_mergeable_members(*view_, *left) ||
+      right.takeover) {
     return end_merge(merge, OperationState::kFailed, "the members of the ranges have changed");
   }
-  if (has_only_settled_voters(right)) set_merge_phase(merge, Phase::kDeciding);
+  if (has_mergeable_members(*view_, right)) set_merge_phase(merge, Phase::kDeciding);
 }
 
 RegistryOutcome Registry::run(const MergeDecided& c) {

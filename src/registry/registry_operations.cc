@@ -11,6 +11,7 @@
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/single_voter.h"
 #include "registry/successors.h"
 
 namespace multiraft::registry {
@@ -143,7 +144,13 @@ RegistryOutcome Registry::judge_places(const GroupRecord& group,
   return serials_left(newcomers) ? nothing_to_do() : serials_used_up();
 }
 
-RegistryOutcome Registry::run(const ChangeMembers& c) { return change_members(c, c.whole); }
+RegistryOutcome Registry::run(const ChangeMembers& c) {
+  const NodeId learner = learner_to_take_over(*view_, c);
+  if (!learner) return change_members(c, c.whole);
+  ChangeMembers handover = c;
+  handover.members.push_back({learner, Place::kVoter});
+  return change_members(handover, true);
+}
 
 RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over) {
   if (c.group == kRegistryGroup) {
@@ -251,8 +258,14 @@ RegistryOutcome Registry::remove_node(const RemoveNode& c) {
       operation.left.push_back({id, successor, place, Place::kNone});
     } else if (place == Place::kVoter &&
                voters_without(group, group.member_on(c.node)->replica) == 0) {
-      return conflict(node_text(c.node) + " has the last voter of " + group_text(id) +
-                      ", and no other node can take its place");
+      const NodeId learner = learner_to_take_over(*view_, group, c.successors);
+      if (!learner) {
+        return conflict(node_text(c.node) + " has the last voter of " + group_text(id) +
+                        ", and no other node can take its place");
+      }
+      operation.left.push_back({id, learner, Place::kVoter, Place::kLearner});
+    } else if (const NodeId other = lone_future_voter(*view_, group, c.node)) {
+      operation.left.push_back({id, other, Place::kLearner, Place::kVoter});
     } else if (const NodeId voter = live_voter_at_stake(*view_, group, c)) {
       const NodeId reserve = successors.take_reserve(group, c.node);
       if (!reserve) continue;

@@ -1,6 +1,6 @@
-// Keeps GroupRecord::voters_to_regain and is_automatic. A list of members that shrinks because a
-// node has gone no longer says what the operator wants, whereas a list that the operator changes
-// does.
+// Keeps GroupRecord::voters_to_regain, is_automatic and is_managed. A list of members that shrinks
+// because a node has gone no longer says what the operator wants, whereas a list that the operator
+// changes does.
 
 #include <algorithm>
 #include <utility>
@@ -8,6 +8,7 @@
 #include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/single_voter.h"
 #include "registry/targets.h"
 
 namespace multiraft::registry {
@@ -37,10 +38,16 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
                               std::optional<GroupId> named) {
   if (loses_members(command)) remember_lost_voters(*before);
   const GroupRecord* group = named ? view_->group(*named) : nullptr;
-  if (!group || (group->voters_to_regain == 0 && !group->is_automatic)) return false;
+  if (!group || (group->voters_to_regain == 0 && !is_left_to_cluster(*group))) return false;
   GroupRecord updated = *group;
   if (chooses_members(command)) end_automatic_members(updated, *before->group(*named));
   if (is_any_of<AddMember>(command)) end_automatic_members(updated, *group);  // It keeps all roles.
+
+  // The members that placement adds to a last copy will be its majority.
+  if (is_any_of<PlaceReplicas>(command) && is_last_copy(*view_, *before->group(*named))) {
+    updated.is_managed = true;
+    updated.is_automatic = false;
+  }
 
   const auto* change = std::get_if<ChangeMembers>(&command);
   const bool is_chosen =

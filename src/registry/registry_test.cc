@@ -19,6 +19,7 @@ Applied cluster_of(uint64_t nodes, VersionRange versions = kSupportedVersions) {
   Applied apply;
   apply(bootstrap(1, 1, versions));
   for (uint64_t node = 2; node <= nodes; ++node) apply(join(node, 1, 1, {}, versions));
+  if (nodes == 2) apply(SetRole{GroupId(1), apply.replica(1, 2), true});  // It joins as a learner.
   apply.settle_all();
   return apply;
 }
@@ -50,7 +51,7 @@ TEST(Registry_Bootstrap, NoInitialGroup_IsInvalidBelowVersion6) {
   EXPECT_EQ(apply.view().group_count(), 1u);
 }
 
-TEST(Registry_Register, NewNode_GetsLearnerIdsThatAreToVote) {
+TEST(Registry_Register, NewNode_GetsReplicasOfBothGroups) {
   Applied apply = cluster_of(1);
   const RegistryOutcome outcome = apply(join(2));
   ASSERT_EQ(outcome.code, RegistryCode::kOk) << outcome.text;
@@ -58,7 +59,6 @@ TEST(Registry_Register, NewNode_GetsLearnerIdsThatAreToVote) {
   EXPECT_EQ(outcome.replica, ReplicaId::make(NodeId(2), 3));
   EXPECT_EQ(apply.replica(0, 2), outcome.replica);
   EXPECT_EQ(apply.replica(1, 2), ReplicaId::make(NodeId(2), 4));
-  EXPECT_TRUE(apply.group(1).member_on(NodeId(2))->voter);
   EXPECT_THAT(apply.group(1).founders, ElementsAre(ReplicaId::make(NodeId(1), 2)));
 }
 
@@ -350,6 +350,7 @@ TEST(Registry_Remove, OtherVotersNeverVotedYet_IsRefused) {
   Applied apply;
   apply(bootstrap());
   apply(join(2));
+  apply(join(3));
   EXPECT_EQ(apply(remove(1, 1)).code, RegistryCode::kConflict);
   EXPECT_EQ(apply(MarkNodeLeaving{NodeId(1)}).code, RegistryCode::kConflict);
   apply.settle_all();
