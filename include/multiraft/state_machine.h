@@ -111,7 +111,7 @@ class StateMachine {
     return {StatusCode::kInternal, "this state machine cannot be split"};
   }
   /// For a command that relies on something that was prepared on the node of every member: the
-  /// voters, ascending. It only enters the log while the group has these and no other members.
+  /// voters and learners, ascending. It only enters the log while the group has exactly these.
   /// Empty for an ordinary command. Must not depend on the state.
   virtual std::vector<ReplicaId> voters_assumed(std::string_view command) const {
     (void)command;

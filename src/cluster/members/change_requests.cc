@@ -12,6 +12,8 @@
 #include "cluster/members/quorum_check.h"
 #include "cluster/recovery/unused_group.h"
 #include "registry/node_choice.h"
+#include "registry/single_voter.h"
+#include "registry/targets.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -53,7 +55,7 @@ bool lacks_founders(const registry::NewGroup& group) {
   return group.members.empty() && (group.store || group.target_voters != 0);
 }
 
-/// Without a target, a group gets as many voters as a range, if the cluster has the nodes.
+/// Without a target, a group gets as many voters as a range, as soon as the cluster has the nodes.
 void add_founders(const registry::RegistryView& view, registry::NodeChooser& chooser,
                   registry::NewGroup& group) {
   if (const registry::GroupRecord* existing = group.group ? view.group(group.group) : nullptr) {
@@ -62,14 +64,19 @@ void add_founders(const registry::RegistryView& view, registry::NodeChooser& cho
     group.target_voters = 0;
     return;
   }
-  const auto nodes = static_cast<uint32_t>(
-      std::ranges::count(view.nodes(), registry::NodeState::kMember, &registry::NodeRecord::state));
-  const uint32_t wanted = group.target_voters != 0
-                              ? group.target_voters
-                              : std::min(view.rule_set().governing("", "").voters, nodes);
-  const size_t count = std::min<size_t>(wanted, limits::kGroupMembersMax);
-  for (const NodeId node : chooser.take_founders(count, group.store.has_value())) {
-    group.members.push_back({node, registry::Place::kVoter});
+  group.is_managed = has_feature(view.cluster_version(), Feature::kGrowingGroups);
+  uint32_t wanted = group.target_voters;
+  if (wanted == 0) {
+    wanted = view.rule_set().governing("", "").voters;
+    if (!group.is_managed) wanted = registry::staying_nodes(view, wanted);
+  }
+  if (const NodeId only = registry::voting_node(view); only && wanted != 2) {
+    group.members.push_back({only, registry::Place::kVoter});
+  } else {
+    const size_t count = std::min<size_t>(wanted, limits::kGroupMembersMax);
+    for (const NodeId node : chooser.take_founders(count, group.store.has_value())) {
+      group.members.push_back({node, registry::Place::kVoter});
+    }
   }
   group.target_voters = group.members.size() < wanted ? wanted : 0;
 }

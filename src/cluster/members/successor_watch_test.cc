@@ -26,7 +26,9 @@ class SuccessorWatchTest : public ::testing::Test {
     for (uint64_t id = 1; id <= nodes; ++id) {
       cluster_.node(id).versions = {1, kNewestClusterVersion};
       ASSERT_TRUE(cluster_.start(id, StartOptions{id == 1 ? 0U : 1U, 1, true, false}));
-      ASSERT_TRUE(cluster_.run_until([&] { return cluster_.voters(1).size() == id; }));
+      const size_t voters = id == 2 ? 1 : id;
+      ASSERT_TRUE(cluster_.run_until(
+          [&] { return cluster_.ready(id) && cluster_.voters(1).size() == voters; }));
     }
     ASSERT_TRUE(cluster_.create_group(1, 7, {1, 2, 3}));
     cluster_.run_for(5 * env::kSecond);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "registry/targets.h"
+
 namespace multiraft::cluster {
 namespace {
 
@@ -26,6 +28,10 @@ std::vector<NodeId> choose_voters(const Candidates& candidates) {
   for (const NodeId node : best_first) {
     voters.push_back(*std::ranges::find(all, node, &Holder::node));
   }
+  // Dead voters come last, and only raise the quorum. It takes a live majority to demote them.
+  const auto live =
+      static_cast<size_t>(std::ranges::count(all, Presence::kLive, &Holder::presence));
+  if (live >= kVotersMin && 2 * live > all.size()) voters.resize(live);
   while (voters.size() >= kVotersMin && !topology.survives_any_zone(voters)) voters.pop_back();
   if (voters.size() >= kVotersMin) best_first.resize(voters.size());
   return best_first;
@@ -55,6 +61,8 @@ std::optional<registry::PlaceReplicas> DefaultGroupRoles::next_change(
     voters_ = choose_voters(candidates);
     candidates_ = std::move(candidates);
   }
+  // A second voter would make the group depend on both nodes.
+  if (voters_.size() == 2 && registry::listed_voters(*group) == 1) return std::nullopt;
   for (const registry::MemberPlace& member : change.expected) {
     const bool votes = std::ranges::count(voters_, member.node) > 0;
     const Place place = votes ? Place::kVoter : Place::kLearner;

@@ -60,6 +60,10 @@ TEST(DefaultGroup, EveryNodeVotes_UnlessFewerVotersWouldSurviveAZone) {
   EXPECT_THAT(ZonedNodes("aaaabbcc").voters(), ElementsAre(1, 2, 3, 5, 6, 7, 8));
 }
 
+TEST(DefaultGroup, SecondNode_StaysALearner) {
+  EXPECT_THAT(ZonedNodes("ab").voters(), ElementsAre(1));
+}
+
 TEST(DefaultGroup, Learner_VotesAgainWhenTheOtherZonesGrow) {
   ZonedNodes nodes("abca");
   nodes.step();
@@ -76,6 +80,16 @@ TEST(DefaultGroup, Learner_ReplacesADeadVoterButNotASilentOne) {
   EXPECT_THAT(nodes.voters(), ElementsAre(2, 3, 4));
   nodes.dead = {};
   EXPECT_FALSE(nodes.step());
+}
+
+TEST(DefaultGroup, DeadVoter_LosesItsVoteUntilItReturns_IfThreeRemain) {
+  ZonedNodes nodes("----");
+  nodes.dead = {3, 4};
+  EXPECT_FALSE(nodes.step());
+  nodes.dead = {3};
+  EXPECT_THAT(nodes.voters(), ElementsAre(1, 2, 4));
+  nodes.dead = {};
+  EXPECT_THAT(nodes.voters(), ElementsAre(1, 2, 3, 4));
 }
 
 TEST(DefaultGroup, MembersThatAnOperatorHasNamed_Stay) {

@@ -117,6 +117,7 @@ std::optional<registry::RegistryCommand> command_for(const registry::RegistryVie
     case ActionKind::kChangeRole:
       if (action.from) command.changes.push_back({action.from, Place::kLearner});
       command.changes.push_back({action.to, place_for(action.role)});
+      if (action.also) command.changes.push_back({action.also, place_for(action.role)});
       return command;
     case ActionKind::kCancelMove:
       // The new replica may have taken over without reporting it.

@@ -12,7 +12,7 @@ namespace multiraft::cluster {
 struct PlacementOptions {
   /// False: only adds missing replicas and empties nodes that leave the cluster.
   bool enabled = true;
-  bool repairs_groups = false;  ///< Replicas of explicit groups on dead nodes are replaced too.
+  bool repairs_groups = false;  ///< Members that an operator has named are replaced too.
   int64_t dead_after_ns = 300 * env::kSecond;  ///< A silent node is replaced after this.
   uint64_t move_bytes_per_s = 0;  ///< Data that moves to one node, on average. 0: no limit.
   uint64_t range_bytes_max = 0;   ///< Size at which ranges are split. 0: they are not.

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "cluster/placer/placement_commands.h"
+#include "registry/single_voter.h"
 #include "registry/targets.h"
 
 namespace multiraft::cluster {
@@ -25,6 +27,7 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   options.essentials_only = !given.enabled;
   // Their leaders report no load, so the planner leaves them to upkeep::LeaderBalancer.
   options.explicit_groups = given.repairs_groups;
+  options.skips_two_voters = has_feature(view.cluster_version(), Feature::kGrowingGroups);
   options.dead_after_ms = to_ms(given.dead_after_ns);
   options.split_pause_ms = to_ms(kSplitPauseRounds * timing.election_ns);
   options.incoming_bytes_per_s = given.move_bytes_per_s;
@@ -74,7 +77,10 @@ void Placer::on_registry() {
     for (const registry::NodeRecord& node : before->nodes()) {
       if (!view_->node(node.id)) planner_.erase_node(node.id);
     }
-    // Targets depend on the number of nodes.
+  }
+  // Targets depend on the number of nodes, and the way to reach them on the cluster version.
+  if (&before->nodes() != &view_->nodes() ||
+      before->cluster_version() != view_->cluster_version()) {
     view_->for_each_group([&](const registry::GroupRecord& group) {
       if (group.voters_to_regain != 0) put_range(group.id);
     });
@@ -92,6 +98,7 @@ void Placer::put_range(GroupId id) {
   }
   placement::Range range = planned_range(*group, context_.unix_ms());
   if (group->voters_to_regain != 0) range.target_voters = registry::target_voters(*view_, *group);
+  range.is_managed = group->is_managed || registry::is_last_copy(*view_, *group);
   if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
   planner_.put_range(range);
 }
@@ -109,7 +116,8 @@ void Placer::expire_sticky_borders() {
 bool Placer::is_placed(const registry::GroupRecord* group) const {
   if (!group || group->id == registry::kRegistryGroup) return false;
   if (group->range) return !group->is_reserved();
-  return options_.enabled && (options_.repairs_groups || is_regaining_voters(*view_, *group));
+  return options_.enabled &&
+         (options_.repairs_groups || group->is_managed || is_regaining_voters(*view_, *group));
 }
 
 void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {
@@ -201,8 +209,10 @@ bool Placer::awaits_labels() const {
 
 void Placer::start(const Action& action) {
   // The planner learns of a silence only after some rounds.
-  if (action.to && action.kind != ActionKind::kCancelMove && !survey_.answers(action.to)) {
-    return planner_.refused(action.range);
+  for (const NodeId node : {action.to, action.also}) {
+    if (node && action.kind != ActionKind::kCancelMove && !survey_.answers(node)) {
+      return planner_.refused(action.range);
+    }
   }
   if (action.kind == ActionKind::kTransferLeader) {
     return order(action.from, TransferOrder{action.range, action.to}, action);

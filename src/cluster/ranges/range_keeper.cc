@@ -10,6 +10,7 @@
 #include "kv/command.h"
 #include "kv/revision_floor.h"
 #include "registry/node_choice.h"
+#include "registry/single_voter.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -67,6 +68,7 @@ void RangeKeeper::create(const std::vector<NodeId>& live) {
     const registry::NodeRecord* node = view->node(id);
     if (node && node->state == registry::NodeState::kMember) staying.push_back(id);
   }
+  if (const NodeId only = registry::voting_node(*view)) staying = {only};
   const registry::EnableRanges command{
       registry::choose_range_voters(*view, {}, {}, staying, kFoundersMax)};
   if (command.nodes.empty()) return look_again();

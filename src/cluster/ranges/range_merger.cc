@@ -7,6 +7,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/sorted_ids.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
@@ -22,6 +23,12 @@ constexpr int64_t kMergeLookNs = 5 * env::kMillisecond;
 constexpr int64_t kPatience = 5;
 /// In election timeouts: how often a node checks that it can still finish its merges.
 constexpr int64_t kLinkCheckInterval = 2;
+
+std::vector<ReplicaId> voters_and_learners(const raft::ConfState& members) {
+  std::vector<ReplicaId> all = members.voters;
+  for (const ReplicaId id : members.learners) insert_id(all, id);
+  return all;
+}
 
 std::string pair_text(const kv::MergeStep& step) {
   return "ranges " + to_string(step.left) + " and " + to_string(step.right);
@@ -141,7 +148,7 @@ void RangeMerger::freeze(const kv::MergeStep& step, const RangeFacts& facts, Aga
 /// Without all members the merge will be cancelled too.
 void RangeMerger::freeze_if_all_answer(const kv::MergeStep& step, const RangeFacts& facts,
                                        Again again) {
-  const std::vector<NodeId> nodes = nodes_of(facts.members.voters);
+  const std::vector<NodeId> nodes = nodes_of(voters_and_learners(facts.members));
   call_roll(context_, nodes, Patience::kHeartbeats,
             [this, step, facts, nodes,
              again = std::move(again)](const std::vector<NodeId>& answered) mutable {
@@ -165,7 +172,7 @@ void RangeMerger::decide(const kv::MergeStep& step, const RangeFacts& facts, Aga
       step, facts, [this, step, facts, again = std::move(again)](const Status& ready) mutable {
         if (ready) {
           kv::MergeStep absorb = step;
-          absorb.voters = facts.members.voters;
+          absorb.voters = voters_and_learners(facts.members);
           return propose(step.left, facts.term, kv::CommandKind::kAbsorb, absorb, std::move(again));
         }
         Attempt& waiting = attempts_.at(step.left);
@@ -203,11 +210,13 @@ void RangeMerger::check_merge(const kv::MergeStep& step, const RangeFacts& facts
 void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts,
                               Callback<void(Status)> done) {
   const raft::ConfState& members = facts.members;
-  if (!members.learners.empty() || !members.voters_outgoing.empty()) {
+  const std::vector<ReplicaId> asked = voters_and_learners(members);
+  // Only the single voter of a cluster of two nodes has a lasting learner.
+  if ((!members.learners.empty() && asked.size() > 2) || !members.voters_outgoing.empty()) {
     return done(Status(StatusCode::kUnavailable, "the members of the left range are changing"));
   }
   const auto ask_one = [&](NodeId node, Callback<void(Status)> answer) {
-    const ReplicaId member = *std::ranges::find(members.voters, node, &ReplicaId::node);
+    const ReplicaId member = *std::ranges::find(asked, node, &ReplicaId::node);
     const MergeReadyQuery query{member, step.left, step.right, step.left_version,
                                 step.right_version};
     if (node == context_.self) return get_ready(query, std::move(answer));
@@ -215,8 +224,7 @@ void RangeMerger::ask_members(const kv::MergeStep& step, const RangeFacts& facts
              [answer = std::move(answer)](const auto& ready) mutable { answer(ready.status()); });
   };
   ask_all<Status>(
-      nodes_of(members.voters), ask_one,
-      [done = std::move(done)](const Answers<Status>& all) mutable {
+      nodes_of(asked), ask_one, [done = std::move(done)](const Answers<Status>& all) mutable {
         // The last refusal is reported: a silent node says more than those that wait for it.
         Status status;
         for (const auto& [node, ready] : all) {

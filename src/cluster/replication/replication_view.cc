@@ -128,7 +128,7 @@ GroupReplication ReplicationView::of(const registry::GroupRecord& group) {
   using State = GroupReplication::State;
   GroupReplication result;
   result.listed_voters = registry::listed_voters(group);
-  result.wanted_voters = registry::target_voters(view_, group);
+  result.wanted_voters = registry::expected_voters(view_, group);
 
   const std::vector<Copy>* reported = reported_by_leader(group);
   if (reported) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -105,8 +106,9 @@ void Replica::propose_admin(Term term, PendingWrite write) {
   const std::optional<Offspring> offspring = state_machine_->offspring_of(write.command.view());
   const std::vector<ReplicaId> voters = state_machine_->voters_assumed(write.command.view());
   const raft::ConfState& conf = core_->conf_state();
-  const bool as_assumed = voters.empty() || (conf.voters == voters && conf.learners.empty() &&
-                                             conf.voters_outgoing.empty());
+  std::vector<ReplicaId> members;
+  std::ranges::merge(conf.voters, conf.learners, std::back_inserter(members));
+  const bool as_assumed = voters.empty() || (members == voters && conf.voters_outgoing.empty());
   if (!as_assumed || (offspring && !is_beside(*offspring))) {
     return refuse({StatusCode::kConflict, "the members of the group have changed"});
   }
