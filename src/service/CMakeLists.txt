@@ -17,7 +17,7 @@ mr_module(service
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
           health/zones.cc health/zone_census.cc health/feed_health.cc health/backup_health.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
-          watch/lineage_reader.cc health/cut_health.cc backup_records.cc
+          watch/lineage_reader.cc health/cut_health.cc health/voter_census.cc backup_records.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc
           txn/queued_command.cc txn/refutation.cc

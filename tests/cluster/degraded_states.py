@@ -326,6 +326,12 @@ def copies_missing(site: Site) -> None:
 
 
 @state()
+def few_voters(site: Site) -> None:
+    site.start()
+    site.create_group([3])
+
+
+@state()
 def replication_unknown(site: Site) -> None:
     # The groups on the second worker of node 2 keep their leader, which sends no reports.
     site.start("-workers=2", "-gone_s=600")

@@ -7,6 +7,7 @@
 
 #include "registry/successors.h"
 #include "service/health/names.h"
+#include "service/health/voter_census.h"
 #include "service/health/zone_census.h"
 
 namespace multiraft::service {
@@ -34,7 +35,7 @@ void count_group(const GroupReplication& replication, GroupCounts& counts) {
 class CensusTaker {
  public:
   CensusTaker(cluster::ReplicationView& replication, const Zones& zones, NodeId self)
-      : replication_(replication), zones_(replication, zones), self_(self) {}
+      : replication_(replication), zones_(replication, zones), voters_(replication), self_(self) {}
 
   GroupCensus run() && {
     replication_.registry().for_each_group([this](const registry::GroupRecord& group) {
@@ -48,6 +49,7 @@ class CensusTaker {
     report_copies(census_.health.problems);
     report_waiting_changes(census_.health.problems);
     zones_.report(census_.health);
+    voters_.report(census_.health.problems);
     return std::move(census_);
   }
 
@@ -58,6 +60,7 @@ class CensusTaker {
     const bool is_unused = replication_.is_unused(group);
     if (!is_unused) tolerance_ = std::min(tolerance_.value_or(tolerance), tolerance);
     zones_.visit(group, replication);
+    if (!is_unused) voters_.visit(group, replication);
     if (group.id != registry::kRegistryGroup) {
       count_group(replication, census_.health.groups);
       note_agreement(group);
@@ -280,6 +283,7 @@ class CensusTaker {
 
   cluster::ReplicationView& replication_;
   ZoneCensus zones_;
+  VoterCensus voters_;
   const NodeId self_;
   GroupCensus census_;
   std::optional<int> tolerance_;

@@ -237,6 +237,14 @@ TEST_F(HealthTest, GroupOfTwo_IsHealthy_ButStopsOnlyWithConsent) {
   EXPECT_THAT(stop(3, true).reasons, IsEmpty());
 }
 
+TEST_F(HealthTest, GroupWithOneCopy_IsNamedWithTheCommandThatExtendsIt) {
+  apply_(create(8, {2}));
+  lead(8);
+  EXPECT_EQ(assess().status(), "ok");
+  ASSERT_THAT(reasons(), ElementsAre(HasSubstr("could give them: group 8")));
+  EXPECT_EQ(assess().problems[0].command, "multiraftctl -g 8 member set 1,2,3");
+}
+
 TEST_F(HealthTest, RemovalUnderWay_CountsAsDoneForAStop) {
   apply_(remove(7, 3));
   EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("membership change")));

@@ -36,6 +36,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "zone_majority",
     "zones_drained",
     "zone_confined",
+    "few_voters",
     "copies_set_aside",
     "old_locks",
     "checkpoints_stalled",

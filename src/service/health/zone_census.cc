@@ -7,6 +7,7 @@
 
 #include "base/cluster_version.h"
 #include "placement/choice.h"
+#include "registry/single_voter.h"
 #include "registry/targets.h"
 #include "service/health/names.h"
 
@@ -104,7 +105,7 @@ void ZoneCensus::check_layout(const registry::GroupRecord& group, const GroupRep
   Remedy remedy = Remedy::kAutomatic;
   if (!later.empty() && reach == Reach::kDoesNotSpread) remedy = Remedy::kChangeRule;
   const bool is_chosen_by_operator =
-      !rule && !group.is_automatic && group.id != registry::kRegistryGroup;
+      !rule && !registry::is_left_to_cluster(group) && group.id != registry::kRegistryGroup;
   if (!later.empty() && is_chosen_by_operator) remedy = Remedy::kSetMembers;
   Exposed& exposed = exposed_[{later.empty() ? today : later, remedy}];
   add_group(exposed.groups, group);
@@ -212,7 +213,7 @@ Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed
   const std::string members = remedy == Remedy::kSetMembers ? better_members(*exposed.first) : "";
   if (!members.empty()) {
     problem.advice =
-        "The cluster moves the members of explicit groups and stores only with -repair_groups. "
+        "The cluster moves members that an operator has named only with -repair_groups. "
         "Otherwise change one group at a time, starting with";
     problem.command = "multiraftctl -g " + exposed.groups.first() + " member set " + members;
   } else if (remedy == Remedy::kChangeRule) {
