@@ -69,6 +69,11 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
 }
 
 std::string Placer::group_json(const registry::GroupRecord& former) {
+  const uint32_t target = std::max(registry::listed_voters(former), former.voters_to_regain);
+  // With named members, the restored group would no longer be repaired.
+  if (has_targets_ && former.is_managed) {
+    return json::serialize(json::object{{"id", former.id.value}, {"target_voters", target}});
+  }
   const std::vector<NodeId> voters = place(nodes_of(former, true), {});
   json::array members;
   for (const NodeId node : voters) members.emplace_back(node.value);
@@ -76,7 +81,6 @@ std::string Placer::group_json(const registry::GroupRecord& former) {
     members.push_back(json::object{{"id", node.value}, {"type", "learner"}});
   }
   json::object group{{"id", former.id.value}, {"members", std::move(members)}};
-  const uint32_t target = std::max(registry::listed_voters(former), former.voters_to_regain);
   if (has_targets_ && target > voters.size()) group["target_voters"] = target;
   return json::serialize(group);
 }
