@@ -151,7 +151,8 @@ ABSL_FLAG(uint32_t, dead_after_s, 300,
           "changes of members stop waiting for it");
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
-ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");
+ABSL_FLAG(bool, repair_groups, false,
+          "also replace members on dead nodes in groups whose members you have named");
 ABSL_FLAG(bool, merge, false,
           "true: merge all small ranges with little load, even after manual splits; false: merge "
           "none; not set: merge tiny ranges and keep manual boundaries");
