@@ -372,7 +372,9 @@ class Cluster:
         """
         count = len(self.nodes)
         self.wait_ready()
-        if any("zone=" in str(flag) for node in self for flag in node.flags):
+        if count == 2:
+            self.wait_pair(1)
+        elif any("zone=" in str(flag) for node in self for flag in node.flags):
             # Uneven zones leave some nodes as learners.
             self.wait_members(1, count)
         else:
@@ -380,6 +382,25 @@ class Cluster:
         self.wait_placed(min(count, 3))
         if count >= 3:
             self.wait_registry(5 if count >= 5 else 3)
+        return self
+
+    def wait_pair(self, group):
+        """Until nodes 1 and 2 are the members. From cluster version 7 on, node 2 is a learner."""
+
+        def has_both(node):
+            answer = node.request("GET", f"/{group}/mgmt/nodes")
+            members = answer.json() if answer.status == 200 else []
+            return [m["id"] for m in members] == [1, 2] and any(m.get("leader") for m in members)
+
+        eventually(lambda: has_both(self[1]) and has_both(self[2]), f"group {group} has both nodes")
+
+    def give_both_a_vote(self, group=1):
+        """Makes the group depend on nodes 1 and 2."""
+        self.wait_pair(group)
+        if any(member["type"] != "voter" for member in self[1].members(group)):
+            answer = self[1].ask("PUT", f"/v1/groups/{group}/members", [1, 2])
+            assert answer.status in (200, 202), answer
+        self.wait_voters(group, [1, 2])
         return self
 
     def wait_members(self, group, count):

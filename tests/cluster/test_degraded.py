@@ -107,7 +107,7 @@ def test_Recovery_ThatIsNotCalledFor_IsRefused(new_cluster):
 
 @pytest.mark.long
 def test_FailedRequests_AreLoggedWithIdGroupAndTerm_ButNotAllOfThem(new_cluster):
-    cluster = new_cluster(flags=[*FLAGS, "-workers=1"]).start(2)
+    cluster = new_cluster(flags=[*FLAGS, "-workers=1"]).start(2).give_both_a_vote()
     one = cluster[1]
     cluster[2].kill()
     eventually(lambda: one.leader_of(1) is None, "group 1 has no leader")

@@ -60,7 +60,7 @@ def test_Redirects_TurnedOff_NameTheMembersInstead(new_cluster):
     cluster = new_cluster()
     one = cluster.add(1).start().wait_ready()
     two = cluster.add(2, join=one, flags=["-redirect=false"]).start().wait_ready()
-    cluster.wait_voters(1, [1, 2])
+    cluster.wait_pair(1)
     assert make_group(one, 2, [1]).status == 200
     answer = eventually(lambda: (a := two.get(2, "k")).status == 421 and a, "node 2 knows group 2")
     assert str(one.api_port) in answer.text()

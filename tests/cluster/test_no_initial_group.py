@@ -52,8 +52,8 @@ def test_GroupOne_CanBeCreatedLater_AndNewNodesThenJoinIt(new_cluster: Any) -> N
     one = cluster.add(1).start().wait_ready()
     ctl(one, "group", "create", 1, "--voters", 1)
     one.write(1, "colour", "blue")
-    two = cluster.add(2, one).start()
-    cluster.wait_voters(1, [1, 2])
+    two = cluster.add(2, one).start().wait_ready()
+    cluster.wait_pair(1)
     assert "blue" in two.read(1, "colour").text()
 
 

@@ -115,7 +115,7 @@ def test_PipelinesOfLargeReads_LeaveTheNodeResponsive_WithinItsMemory(tmp_path):
 @pytest.mark.serial
 def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     cluster = new_cluster(flags=["-workers", "1"])
-    cluster.start(2)
+    cluster.start(2).give_both_a_vote()
     cluster[2].kill()
     connections, body = [], os.urandom(8 << 20)
     try:
@@ -166,7 +166,7 @@ def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster, 
 
 def test_SmallMemory_RefusesWaitingWritesEarlier(new_cluster):
     """48 MiB of writes would all be allowed to wait on a large machine."""
-    cluster = new_cluster(flags=["-memory_mb", "512"]).start(2)
+    cluster = new_cluster(flags=["-memory_mb", "512"]).start(2).give_both_a_vote()
     cluster[2].kill()
     body = bytes(8 << 20)
 

@@ -57,7 +57,7 @@ def test_Node_JoinsThroughAnyMember_NotOnlyTheFirst(new_cluster):
     cluster = new_cluster()
     one = cluster.add(1).start().wait_ready()
     two = cluster.add(2, join=one).start().wait_ready()
-    cluster.wait_voters(1, [1, 2])
+    cluster.wait_pair(1)
     cluster.add(3, join=two).start().wait_ready()
     cluster.wait_voters(1, [1, 2, 3])
 

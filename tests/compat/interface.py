@@ -301,7 +301,7 @@ class Tour:
         cluster = self.new_cluster(stack)
         for number in (1, 2):
             cluster.add(number, cluster.nodes.get(1)).start().wait_ready()
-        cluster.wait_voters(1, [1, 2])
+        cluster.give_both_a_vote()
         self.node: Node = cluster[1]
         self.secure_node: Node | None = None
         self.facts = set(command_lines(BIN))

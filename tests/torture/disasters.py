@@ -19,7 +19,7 @@ def lose_second_node(servers: Servers, cluster: Cluster, models: list[Model]) ->
     lost = cluster.add(2, survivor)
     lost.bin = servers.programs
     lost.start().wait_ready(PATIENCE_S)
-    cluster.wait_voters(1, [1, 2])
+    cluster.give_both_a_vote()
     # Placement is still copying ranges to it: the loss meets them at every stage.
     with Events(survivor, "?prefix=") as watch:
         position = next(iter(watch)).id

@@ -101,8 +101,10 @@ std::string misplacement(const registry::RegistryView& view, const registry::Gro
   }
   const auto voters =
       static_cast<size_t>(std::ranges::count_if(range.members, &registry::MemberRecord::voter));
+  // A range that has grown to two nodes has one voter, and one that has shrunk to them has two.
+  const bool awaits_third_node = voters == 1 && admitted.size() == 2 && rule.voters >= 3;
   if (range.members.size() != std::min<size_t>(rule.members(), admitted.size()) ||
-      voters != std::min<size_t>(rule.voters, admitted.size())) {
+      (voters != std::min<size_t>(rule.voters, admitted.size()) && !awaits_third_node)) {
     return " does not have as many voters and learners as its rule demands";
   }
   const bool is_admitted = std::ranges::includes(admitted, members);

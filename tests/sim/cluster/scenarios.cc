@@ -21,7 +21,7 @@ bool one_up(SimCluster& c) {
 bool two_up(SimCluster& c) {
   if (!one_up(c)) return false;
   c.start(2);
-  return c.wait_members(kFirst, {1, 2});
+  return c.wait_members(kFirst, {1}, {2});
 }
 
 bool three_up(SimCluster& c) {
@@ -37,7 +37,7 @@ bool bootstrap(SimCluster& c) {
 
 bool join(SimCluster& c) {
   c.start(2);
-  return c.load(kFirst, 3, {1}) && c.wait_members(kFirst, {1, 2}) && c.load(kFirst, 3, {1, 2});
+  return c.load(kFirst, 3, {1}) && c.wait_members(kFirst, {1}, {2}) && c.load(kFirst, 3, {1, 2});
 }
 
 /// The log no longer begins at its first entry, so a new member needs a snapshot.

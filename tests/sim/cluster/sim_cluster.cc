@@ -192,17 +192,21 @@ uint64_t SimCluster::snapshots_installed() {
   return sum;
 }
 
-bool SimCluster::wait_members(GroupId group, const std::vector<uint64_t>& ids) {
+bool SimCluster::wait_members(GroupId group, const std::vector<uint64_t>& ids,
+                              const std::vector<uint64_t>& learners) {
+  std::vector<uint64_t> all = ids;
+  all.insert(all.end(), learners.begin(), learners.end());
+  const auto node_of = [](ReplicaId replica) { return replica.node().value; };
   return wait([&] {
     bool led = false;
-    for (uint64_t id : ids) {
+    for (uint64_t id : all) {
       const host::ReplicaStatus* s = status(id, group);
       if (!node(id).ready() || !s) return false;
       const raft::ConfState& conf = s->raft.conf_state;
-      if (!conf.voters_outgoing.empty() || !conf.learners.empty()) return false;
-      std::vector<uint64_t> voters;
-      for (ReplicaId voter : conf.voters) voters.push_back(voter.node().value);
-      if (voters != ids) return false;
+      if (!conf.voters_outgoing.empty() || !std::ranges::equal(conf.voters, ids, {}, node_of) ||
+          !std::ranges::equal(conf.learners, learners, {}, node_of)) {
+        return false;
+      }
       led = led || s->raft.soft_state.role == raft::Role::kLeader;
     }
     return led;

@@ -54,7 +54,8 @@ class SimCluster {
   // -- These functions let time pass and return false on a timeout or a violation.
   bool wait(const std::function<bool()>& done, int64_t limit_ns = 60 * env::kSecond);
   /// Until these nodes are ready, are the only voters of the group, and the group has a leader.
-  bool wait_members(GroupId group, const std::vector<uint64_t>& ids);
+  bool wait_members(GroupId group, const std::vector<uint64_t>& ids,
+                    const std::vector<uint64_t>& learners = {});
   /// Until the group's log begins after `index` on these nodes.
   bool wait_compacted(GroupId group, const std::vector<uint64_t>& ids, LogIndex index);
   /// Until the node has left its cluster and its process has ended.
