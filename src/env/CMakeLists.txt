@@ -16,12 +16,12 @@ set(sources
   posix/line_writer.cc posix/posix_datagrams.cc posix/posix_env.cc posix/posix_executor.cc posix/posix_file.cc posix/posix_file_system.cc
   posix/posix_listener.cc posix/posix_stream.cc posix/process.cc posix/reactor.cc
   posix/resolver.cc posix/socket_address.cc posix/uring_writer.cc posix/control_group.cc
-  posix/run_command.cc)
+  posix/run_command.cc posix/own_machine.cc)
 mr_unite(mr_env_posix sources)
 add_library(mr_env_posix STATIC ${sources})
 target_precompile_headers(mr_env_posix REUSE_FROM mr_common_headers)
 mr_public_headers(${MR_PUBLIC_ROOT}/env_posix env posix/line_writer.h posix/posix_env.h posix/process.h
-                  posix/resolver.h posix/run_command.h posix/socket_address.h)
+                  posix/resolver.h posix/run_command.h posix/socket_address.h posix/own_machine.h)
 target_include_directories(mr_env_posix PRIVATE ${MR_PRIVATE_ROOT}/env
                            INTERFACE ${MR_PUBLIC_ROOT}/env_posix)
 target_link_libraries(mr_env_posix

@@ -100,6 +100,10 @@ class Network {
     return Status(StatusCode::kUnavailable,
                   "bind " + address.to_string() + ": this network has no datagrams");
   }
+  /// False if this network serves only its own machine, and `accepted` comes from another one. The
+  /// listener still hands out such a stream, so that its protocol can tell the sender why it is
+  /// refused; every protocol must ask. Datagrams from other machines are dropped. Any thread.
+  virtual bool admits(const Stream& /*accepted*/) const { return true; }
 };
 
 }  // namespace multiraft::env

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "env/posix/connector.h"
+#include "env/posix/own_machine.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_datagrams.h"
 #include "env/posix/posix_executor.h"
@@ -26,6 +27,8 @@ const std::shared_ptr<ExecutorCore>& core_of(Executor& executor) {
 
 class PosixNetwork final : public Network {
  public:
+  explicit PosixNetwork(Reach reach) : reach_(reach) {}
+
   Result<std::unique_ptr<Listener>> listen(
       Executor& executor, const Address& address,
       Callback<void(std::unique_ptr<Stream>)> on_accept) override {
@@ -39,17 +42,30 @@ class PosixNetwork final : public Network {
 
   Result<std::unique_ptr<DatagramSocket>> bind_datagrams(Executor& executor, const Address& address,
                                                          OnDatagram on_datagram) override {
+    if (reach_ == Reach::kOwnMachine) {
+      on_datagram = [receive = std::move(on_datagram)](const Address& from,
+                                                       std::string_view bytes) mutable {
+        if (is_own_address(from.host)) receive(from, bytes);
+      };
+    }
     return open_datagrams(core_of(executor), resolver_, address, std::move(on_datagram));
   }
 
+  bool admits(const Stream& accepted) const override {
+    if (reach_ == Reach::kAnyMachine) return true;
+    const Result<Address> from = Address::parse(accepted.remote_address());
+    return from && !from->host.empty() && is_own_address(from->host);
+  }
+
  private:
+  const Reach reach_;
   Resolver resolver_;
 };
 
 class PosixEnvironment final : public Environment {
  public:
-  explicit PosixEnvironment(EventLog* event_log)
-      : event_log_(event_log != nullptr ? *event_log : no_event_log_) {}
+  PosixEnvironment(EventLog* event_log, Reach reach)
+      : network_(reach), event_log_(event_log != nullptr ? *event_log : no_event_log_) {}
 
   Clock& clock() override { return clock_; }
   FileSystem& file_system() override { return file_system_; }
@@ -84,8 +100,8 @@ class PosixEnvironment final : public Environment {
 
 }  // namespace
 
-std::unique_ptr<Environment> make_posix_environment(EventLog* event_log) {
-  return std::make_unique<PosixEnvironment>(event_log);
+std::unique_ptr<Environment> make_posix_environment(EventLog* event_log, Reach reach) {
+  return std::make_unique<PosixEnvironment>(event_log, reach);
 }
 
 }  // namespace multiraft::env
