@@ -236,6 +236,8 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
                       std::to_string(limits::kHttpHeaderBytesMax) + " bytes");
     case http::ProtocolError::kOverloaded:
       return overloaded(std::move(why));
+    case http::ProtocolError::kOtherMachine:
+      return make(403, "local_only", "The node serves only its own machine", std::move(why));
     case http::ProtocolError::kTooManyConnections:
       return make(503, "too_many_connections", "The node has too many connections", std::move(why),
                   true);

@@ -35,7 +35,7 @@ Problem method_not_allowed(std::string_view allowed);
 Problem cross_site(std::string_view origin, std::string_view host);
 /// The body is compressed, or has another Content-Encoding.
 Problem unsupported_encoding();
-/// The Host field has a name that -allowed_hosts does not list.
+/// The Host field has a name that the node does not know.
 Problem unknown_host();
 /// The request names another cluster than `own`.
 Problem wrong_cluster(std::string_view own);
