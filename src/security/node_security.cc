@@ -231,6 +231,10 @@ class WatchedDirectory::PortEnvironment final : public env::Environment, private
     return {StatusCode::kInvalidArgument, "the node at " + address.to_string() + ": " + why};
   }
 
+  bool admits(const env::Stream& accepted) const override {
+    return real_.network().admits(accepted);
+  }
+
   /// Gossip encrypts its datagrams itself.
   Result<std::unique_ptr<env::DatagramSocket>> bind_datagrams(env::Executor& executor,
                                                               const env::Address& address,
