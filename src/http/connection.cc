@@ -58,6 +58,7 @@ Connection::Connection(ConnectionSet& set, std::unique_ptr<env::Stream> stream, 
     : set_(set),
       stream_(std::move(stream)),
       peer_(env::peer_of(*stream_)),
+      is_admitted_(set.admits(*stream_)),
       slot_(std::move(slot)),
       probes_only_(probes_only),
       request_(set.budget()),
@@ -218,6 +219,12 @@ bool Connection::step_head() {
   }
   const HeadOutcome parsed = parse_head(head, request_.head);
   if (!parsed.ok) return refuse(parsed.error, parsed.detail);
+  if (!is_admitted_ && !set_.is_public(request_.head)) {
+    return refuse(ProtocolError::kOtherMachine,
+                  "this node needs no credentials, so it serves only its own machine; secure it "
+                  "with -security_dir, or on a trusted network start it with -insecure",
+                  /*has_new_head=*/true);
+  }
   if (!peer_.is_tls && set_.needs_tls(request_.head)) {
     return refuse(ProtocolError::kMalformed,
                   "this port needs TLS: use https:// instead of http://, and give the client the "

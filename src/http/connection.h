@@ -199,6 +199,7 @@ class Connection {
   ConnectionSet& set_;
   const std::unique_ptr<env::Stream> stream_;
   const env::Peer& peer_;
+  const bool is_admitted_;  ///< See env::Network::admits().
   const ConnectionSlot slot_;
   const bool probes_only_;  ///< Above the limit for connections: only probes are answered.
   State state_ = State::kHead;

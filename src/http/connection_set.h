@@ -89,6 +89,10 @@ class ConnectionSet {
     std::shared_ptr<MemoryBudget> budget;
     /// True for a request that is refused on a plain connection. Null: none is.
     bool (*needs_tls)(const RequestHead& head) = nullptr;
+    /// The network that has accepted the connections. Server sets it. Null: all are admitted.
+    const env::Network* network = nullptr;
+    /// True for a request that is served even if the network does not admit its sender.
+    bool (*is_public)(const RequestHead& head) = nullptr;
   };
 
   ConnectionSet(Config config, env::Executor& executor, env::Clock& clock, Handler& handler,
@@ -111,6 +115,12 @@ class ConnectionSet {
   std::string_view common_headers() const { return config_.common_headers; }
   bool needs_tls(const RequestHead& head) const {
     return config_.needs_tls != nullptr && config_.needs_tls(head);
+  }
+  bool admits(const env::Stream& stream) const {
+    return config_.network == nullptr || config_.network->admits(stream);
+  }
+  bool is_public(const RequestHead& head) const {
+    return config_.is_public != nullptr && config_.is_public(head);
   }
   env::Executor& executor() { return executor_; }
   /// Each connection is swept at least once in this time.

@@ -6,13 +6,21 @@
 #include "http/uri.h"
 
 namespace multiraft::http {
+namespace {
 
-HostNames::HostNames(std::string advertised, std::vector<std::string> allowed,
+/// A page that reads from its own origin without TLS sends neither Origin nor Sec-Fetch-Site. But a
+/// browser always adds Accept-Language, and a page cannot remove it. The fetch() of Node.js adds it
+/// too, together with a lone Sec-Fetch-Mode, which a page cannot set.
+bool is_from_browser(const RequestHead& head) {
+  return !head.origin.empty() || !head.sec_fetch_site.empty() ||
+         (head.has_accept_language && !head.has_sec_fetch_mode);
+}
+
+}  // namespace
+
+HostNames::HostNames(std::vector<std::string> names, UnknownHosts unknown,
                      std::function<bool(std::string_view)> is_alias)
-    : refuses_others_(!allowed.empty()),
-      names_(std::move(allowed)),
-      is_alias_(std::move(is_alias)) {
-  names_.push_back(std::move(advertised));
+    : unknown_(unknown), names_(std::move(names)), is_alias_(std::move(is_alias)) {
   names_.emplace_back("localhost");
 }
 
@@ -26,8 +34,13 @@ bool HostNames::is_own(std::string_view name) const {
   return std::any_of(names_.begin(), names_.end(), matches) || (is_alias_ && is_alias_(name));
 }
 
-bool HostNames::allows(std::string_view host) const {
-  return !refuses_others_ || is_own(host_without_port(host));
+bool HostNames::allows(const RequestHead& head, bool is_tls) const {
+  if (unknown_ == UnknownHosts::kAllowed) return true;
+  const std::string_view name = host_without_port(head.host);
+  if (unknown_ == UnknownHosts::kRefused) return is_own(name);
+  const bool is_suspect = is_from_browser(head) || (unknown_ == UnknownHosts::kRefusedWithDomain &&
+                                                    name.find('.') != std::string_view::npos);
+  return is_tls || !is_suspect || is_own(name);
 }
 
 bool HostNames::is_cross_site(const RequestHead& head, bool is_tls) const {

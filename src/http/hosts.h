@@ -2,6 +2,7 @@
 // Protects a node from web pages of other sites, which a browser in its network may have open.
 // Every port that speaks HTTP/1.1 makes both checks before it reads a body.
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -11,16 +12,23 @@
 
 namespace multiraft::http {
 
+/// Which requests are refused if their Host field has a name that the node does not know.
+enum class UnknownHosts : uint8_t {
+  kAllowed,            ///< None, because the node needs credentials.
+  kRefusedToBrowsers,  ///< Those of browsers without TLS. Programs may use any service name.
+  kRefusedWithDomain,  ///< Also all others without TLS, if the name has a domain.
+  kRefused,            ///< All.
+};
+
 /// The names under which clients reach this node. Immutable.
 class HostNames {
  public:
-  /// `allowed`: from -allowed_hosts. If there are none, no request is refused for its Host.
   /// `is_alias` accepts further names, and may be null. It is called on the threads of requests.
-  HostNames(std::string advertised, std::vector<std::string> allowed,
+  HostNames(std::vector<std::string> names, UnknownHosts unknown,
             std::function<bool(std::string_view)> is_alias = nullptr);
 
   /// False if the Host field has a name that somebody else may have pointed to this node.
-  bool allows(std::string_view host) const;
+  bool allows(const RequestHead& head, bool is_tls) const;
   /// True if a browser reports that a page of another origin has caused this request, which may
   /// change something. Otherwise any page could write to a node in the reader's network; also one
   /// whose own host name resolves to the node's address by now. Programs other than browsers do
@@ -31,7 +39,7 @@ class HostNames {
   /// True for an IP address, "localhost", and the names that the operator has given.
   bool is_own(std::string_view name) const;
 
-  const bool refuses_others_;
+  const UnknownHosts unknown_;
   std::vector<std::string> names_;
   const std::function<bool(std::string_view)> is_alias_;
 };

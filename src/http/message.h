@@ -48,6 +48,8 @@ struct RequestHead {
   bool wants_heartbeats = false;    ///< Multiraft-Heartbeat
   std::string_view origin;          ///< The page that caused the request; or empty.
   std::string_view sec_fetch_site;  ///< "cross-site" and so on, set by browsers.
+  bool has_sec_fetch_mode = false;
+  bool has_accept_language = false;
   std::string_view authorization;
   std::string_view cluster;                     ///< Multiraft-Cluster
   std::string_view history;                     ///< Multiraft-History
@@ -70,6 +72,7 @@ enum class ProtocolError : uint8_t {
   kHeadTooLarge,        ///< 431
   kOverloaded,          ///< 429
   kTooManyConnections,  ///< 503
+  kOtherMachine,        ///< 403
 };
 
 /// An answer. Its body is either `stream`, or `text`, `value` and `tail` together.

@@ -173,6 +173,12 @@ class Parser final : public http::basic_parser<true> {
       case http::field::sec_fetch_site:
         head_.sec_fetch_site = view(value);
         return;
+      case http::field::sec_fetch_mode:
+        head_.has_sec_fetch_mode = true;
+        return;
+      case http::field::accept_language:
+        head_.has_accept_language = true;
+        return;
       case http::field::if_match:
         head_.if_match.push_back(view(value));
         return;

@@ -8,6 +8,7 @@ namespace multiraft::http {
 Server::Server(env::Environment& env, std::vector<WorkerParts> parts) {
   for (WorkerParts& part : parts) {
     executors_.push_back(part.executor);
+    part.config.network = &env.network();
     sets_.push_back(std::make_unique<ConnectionSet>(std::move(part.config), *part.executor,
                                                     env.clock(), *part.handler, *part.stats));
   }

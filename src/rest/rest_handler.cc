@@ -221,8 +221,9 @@ void RestHandler::call_handler(http::ExchangePtr exchange, const RouteMatch& pat
 }
 
 bool RestHandler::wants_body(const http::RequestHead& head) {
-  return match_route(head.method, head.target).is_found() && hosts_.allows(head.host) &&
-         !check_cluster(head) && !hosts_.is_cross_site(head, /*is_tls=*/gate_.has_value());
+  return match_route(head.method, head.target).is_found() &&
+         hosts_.allows(head, /*is_tls=*/gate_.has_value()) && !check_cluster(head) &&
+         !hosts_.is_cross_site(head, /*is_tls=*/gate_.has_value());
 }
 
 bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& peer) {
@@ -266,7 +267,7 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
     (void)take_retry_fields(head, state_of(exchange));
     return problem;
   }
-  if (!hosts_.allows(head.host)) return api::unknown_host();
+  if (!hosts_.allows(head, exchange.peer().is_tls)) return api::unknown_host();
   if (path.has_group) state_of(exchange).group = path.group;
   if (path.has_group) exchange.response.add_header("Multiraft-Group", path.group.value);
   switch (path.result) {
@@ -329,8 +330,9 @@ void RestHandler::open_account(http::Exchange& exchange, const admission::Deadli
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
                          http::ProtocolError error, std::string_view detail) {
   add_cluster(exchange);
-  if (head != nullptr && error == http::ProtocolError::kTooManyConnections) {
-    // This refusal must stay cheap, so the request is not examined any further.
+  if (head != nullptr && (error == http::ProtocolError::kTooManyConnections ||
+                          error == http::ProtocolError::kOtherMachine)) {
+    // These refusals must stay cheap, so the request is not examined any further.
     (void)take_retry_fields(*head, state_of(exchange));
   } else if (head != nullptr) {
     RouteMatch path = match_route(head->method, head->target);

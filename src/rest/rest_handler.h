@@ -65,7 +65,7 @@ class RestHandler final : public http::Handler {
 
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
-  const http::HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
+  const http::HostNames hosts_{context_.options.host_names, context_.options.unknown_hosts};
   std::string cluster_;
   std::string cluster_header_;  ///< The whole line.
   std::optional<Gate> gate_;    ///< Only on a secure node.

@@ -13,13 +13,15 @@
 namespace multiraft::rest {
 namespace {
 
-/// In strict mode. Load balancers and kubelets may probe a node without TLS.
-bool strict_needs_tls(const http::RequestHead& head) {
+/// Load balancers and kubelets may probe any node, without TLS and from any machine.
+bool is_public_probe(const http::RequestHead& head) {
   const std::optional<http::Target> target = http::split_target(head.target);
-  if (!target || !http::is_safe(head.method)) return true;
-  if (http::has_parameter(target->query, "verbose")) return true;
-  return target->path != "/livez" && target->path != "/readyz";
+  if (!target || !http::is_safe(head.method)) return false;
+  if (http::has_parameter(target->query, "verbose")) return false;
+  return target->path == "/livez" || target->path == "/readyz";
 }
+
+bool strict_needs_tls(const http::RequestHead& head) { return !is_public_probe(head); }
 
 template <class T>
 std::vector<const T*> pointers_to(const std::vector<std::unique_ptr<T>>& owned) {
@@ -60,6 +62,7 @@ class RestServerImpl final : public RestServer {
       if (options.security != nullptr && options.security->mode() == security::Mode::kStrict) {
         config.needs_tls = strict_needs_tls;
       }
+      config.is_public = is_public_probe;
       config.budget = routers_[i]->budget();
       config.request_id_prefix = request_id_prefix(node, run, i);
       config.common_headers = "Multiraft-Served-By: " + to_string(node) + "\r\n";

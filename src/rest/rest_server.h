@@ -9,6 +9,7 @@
 
 #include "env/env.h"
 #include "http/connection_set.h"
+#include "http/hosts.h"
 #include "keyspace/router.h"
 #include "multiraft/status.h"
 #include "security/policy.h"
@@ -21,11 +22,10 @@ struct RestOptions {
   bool redirect = true;  ///< If a group is not here: 307 to a member, or 421.
   service::Consistency reads =
       service::Consistency::kLinearizable;  ///< Unless the request says otherwise.
-  /// The host name under which browsers reach this node, if it has a domain.
-  std::string advertised_host;
-  bool console = true;  ///< Serves /console/.
-  /// More such names, as of a proxy. If there are any, requests for other names are refused.
-  std::vector<std::string> allowed_hosts;
+  bool console = true;                      ///< Serves /console/.
+  /// The names under which clients reach this node, also through a proxy.
+  std::vector<std::string> host_names;
+  http::UnknownHosts unknown_hosts = http::UnknownHosts::kAllowed;
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
   const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.

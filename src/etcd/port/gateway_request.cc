@@ -37,7 +37,7 @@ void GatewayRequest::read_head(std::string& input) {
   if (!outcome.ok) return refuse(400, outcome.detail);
   if (head.content_length.value_or(0) > kGatewayBodyBytesMax) return refuse(413, kBodyTooLargeText);
   method = head.method;
-  if (!hosts_.allows(head.host)) {
+  if (!hosts_.allows(head, is_tls_)) {
     return refuse(421,
                   "unknown host: use an IP address, or add the name in the Host header to "
                   "-allowed_hosts on all nodes");

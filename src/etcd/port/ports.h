@@ -10,6 +10,7 @@
 
 #include "env/env.h"
 #include "grpc/call.h"
+#include "http/hosts.h"
 #include "multiraft/types.h"
 
 namespace multiraft::admission {
@@ -36,8 +37,8 @@ struct PortSettings {
 struct PortOptions {
   std::string host;  ///< To listen on.
   /// For http::HostNames, which the JSON gateway applies as the API port does.
-  std::string advertised_host;
-  std::vector<std::string> allowed_hosts;
+  std::vector<std::string> host_names;
+  http::UnknownHosts unknown_hosts = http::UnknownHosts::kAllowed;
   /// True if any node advertises its stores under this name. A relayed request still has the name
   /// of the node that the client has connected to. Called on any worker; may be null.
   std::function<bool(std::string_view)> is_host_of_node;

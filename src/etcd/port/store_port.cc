@@ -36,6 +36,9 @@ constexpr std::string_view kNeedsAuthorityText =
     "the store admits nobody: on a secure cluster it needs the setting client_ca";
 constexpr std::string_view kNeedsSecurityText =
     "the store admits nobody on this node: it has a client_ca, and the node has no -security_dir";
+constexpr std::string_view kOtherMachineText =
+    "the node needs no credentials, so it serves only its own machine; start it with "
+    "-security_dir or -insecure";
 
 std::shared_ptr<admission::Share> share_of(const SharedPortState& shared_state, GroupId store,
                                            std::shared_ptr<admission::Supply> supply,
@@ -244,10 +247,13 @@ void StorePort::classify(uint64_t id) {
   if (is_short_of(arrival.first, mark) || is_short_of(arrival.first, grpc::kPrefaceStart)) {
     return read_first(id);
   }
+  if (!shared_state_.env.network().admits(*arrival.stream)) {
+    return refuse(take_arrival(id), kOtherMachineText);
+  }
   // A node is admitted only for a client that it has checked itself.
   const bool is_admitted = tenant_ ? peer.is_store_client || (peer.is_node && arrival.is_marked)
                                    : closed_because_.empty();
-  if (!is_admitted) return refuse(take_arrival(id));
+  if (!is_admitted) return refuse(take_arrival(id), tenant_ ? kNeedsTlsText : closed_because_);
   if (service_ != nullptr) {
     return !arrival.is_marked && hands_over() ? relay(take_arrival(id)) : serve(take_arrival(id));
   }
@@ -282,8 +288,7 @@ void StorePort::shake_hands(Arrival arrival) {
 
 // -- Connections.
 
-void StorePort::refuse(Arrival arrival) {
-  const std::string_view reason = tenant_ ? kNeedsTlsText : closed_because_;
+void StorePort::refuse(Arrival arrival, std::string_view reason) {
   auto connection =
       grpc::make_refused_connection(std::move(arrival.stream), reason, gateway_refusal(reason));
   add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first, kArrivalNs);

@@ -74,7 +74,7 @@ class StorePort {
   void classify(uint64_t id);
   Arrival take_arrival(uint64_t id);
   void shake_hands(Arrival arrival);
-  void refuse(Arrival arrival);
+  void refuse(Arrival arrival, std::string_view reason);
   void serve(Arrival arrival);
   void relay(Arrival arrival);
   void connect(const std::string& host, Relay::OnConnected done);

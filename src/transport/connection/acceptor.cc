@@ -133,6 +133,7 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
       : source(source_of(stream->remote_address())),
         acceptor_(acceptor),
         stream_(std::move(stream)),
+        is_admitted_(acceptor.context_->env.network().admits(*stream_)),
         reader_(*stream_, *this, kHelloBufferBytes,
                 wire::payload_bytes_max(wire::FrameKind::kHello)),
         writer_(*stream_),
@@ -162,7 +163,7 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
 
   bool on_frame(const wire::FrameHeader& header, SharedBytes payload) override {
     if (answered_) return false;
-    if (header.kind == wire::FrameKind::kHello) {
+    if (header.kind == wire::FrameKind::kHello && is_admitted_) {
       if (const auto preview = wire::decode_preview_hello(payload)) {
         refuse_preview(*preview);
         return false;
@@ -171,7 +172,10 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
     wire::Hello hello;
     Status verdict = judge(header, payload, hello);
     if (!verdict) {
-      acceptor_.unknown(hello, stream_->remote_address());
+      // Another machine may only keep this node from founding a second cluster.
+      if (is_admitted_ || hello.cluster != acceptor_.context_->cluster()) {
+        acceptor_.unknown(hello, stream_->remote_address());
+      }
       refuse(verdict, hello.cluster);
       return false;
     }
@@ -206,6 +210,12 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
     }
     // In a frame of any version: what counts are the versions that the node supports.
     MR_RETURN_IF_ERROR(wire::decode(payload, hello));
+    if (!is_admitted_) {
+      return {StatusCode::kInvalidArgument,
+              name(acceptor_.context_->self()) +
+                  " needs no credentials, so it serves only its own machine. Secure the cluster "
+                  "with -security_dir, or on a trusted network start all nodes with -insecure"};
+    }
     if (reader_.unread_bytes() > 0) {
       return {StatusCode::kInvalidArgument, "nothing may be sent before the hello is answered"};
     }
@@ -269,6 +279,7 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
 
   Acceptor& acceptor_;
   std::unique_ptr<env::Stream> stream_;
+  const bool is_admitted_;  ///< By the network, which may serve only its own machine.
   FrameReader reader_;
   FrameWriter writer_;
   Timer timer_;
