@@ -71,6 +71,9 @@ ABSL_FLAG(std::string, gossip, "",
 ABSL_FLAG(std::string, gossip_keys, "",
           "file with the keys that encrypt gossip, one per line: the first one encrypts, all of "
           "them decrypt");
+ABSL_FLAG(bool, insecure, false,
+          "without -security_dir, or in permissive mode: let anybody on the network read, write "
+          "and join; false: serve only this machine");
 ABSL_FLAG(std::string, security_dir, "",
           "directory from `multiraftctl security init`: TLS on both ports, and clients need "
           "credentials (docs/security.md)");
@@ -89,8 +92,8 @@ ABSL_FLAG(bool, console, true, "serve the web console at /console/");
 ABSL_FLAG(bool, redirect, true,
           "redirect requests for groups of other nodes (307); false: refuse them (421)");
 ABSL_FLAG(std::string, allowed_hosts, "",
-          "host names of this node and its proxies, such as kv.example.com; if given, requests for "
-          "other names are refused (421)");
+          "more host names of this node and its proxies, such as kv.example.com; if given, all "
+          "requests for other names are refused (421)");
 ABSL_FLAG(uint32_t, workers, 0,
           "worker threads; 0: one per core, as far as memory and disk allow. Fixed once the state "
           "directory exists");
@@ -387,6 +390,7 @@ Status check_gossip(ServerOptions& o, env::FileSystem& fs) {
 }
 
 Status check_security(ServerOptions& o) {
+  o.insecure = absl::GetFlag(FLAGS_insecure);
   o.security_dir = absl::GetFlag(FLAGS_security_dir);
   if (o.security_dir.empty()) {
     // The operator would believe the node to be secure.

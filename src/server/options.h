@@ -41,6 +41,7 @@ struct ServerOptions {
   std::vector<nodes::gossip::Key> gossip_keys;
   std::string security_dir;  ///< Empty: no security.
   bool security_permissive = false;
+  bool insecure = false;  ///< Serves other machines, although it needs no credentials.
   std::vector<std::string> tls_names;
   std::vector<std::string> peer_names;
   int64_t suspect_ns = 0;  ///< A node that is silent for this long is suspected.
