@@ -66,8 +66,7 @@ struct Options {
   GroupId initial_group{1};
   /// The address for connections from other nodes, TCP and UDP: HOST:PORT, or :PORT for all
   /// interfaces. Port 0 picks a free port at each start; it is announced to the
-  /// other nodes. Danger: without `security_dir`, everybody who can connect to this port can
-  /// change all data.
+  /// other nodes. Nodes on other machines are refused unless `security_dir` or `insecure` is set.
   std::string listen = "127.0.0.1:0";
   /// The address that other nodes use, if it differs from `listen`. Danger: an address without a
   /// host (":8080") only works on the same machine.
@@ -151,6 +150,10 @@ struct Options {
   /// With certificates of your own authority: only those with a name that matches one of these
   /// patterns count as nodes. `*` matches within one label. Empty: all do.
   std::vector<std::string> peer_names{};
+  /// Without `security_dir`, or with `security_permissive`, a node accepts only nodes on its own
+  /// machine, and does not start if `advertise`, `join` or `state_dir` names another one. This
+  /// lifts that limit. Danger: everybody who can connect to `listen` can then change all data.
+  bool insecure = false;
 
   // -- Upgrades (docs/operate/upgrade.md).
 

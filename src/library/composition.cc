@@ -6,10 +6,12 @@
 
 #include "base/limits.h"
 #include "cluster/lifecycle/version_hold.h"
+#include "env/posix/own_machine.h"
 #include "env/posix/process.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "library/engine_binding.h"
+#include "node/machine_check.h"
 #include "nodes/gossip/packet.h"
 #include "placement/labels.h"
 
@@ -152,6 +154,33 @@ security::NodeSecurityOptions security_options(const Options& options) {
   security.is_permissive = options.security_permissive;
   security.peer_names = options.peer_names;
   return security;
+}
+
+env::Reach reach_of(const Options& options) {
+  const bool is_open = options.security_dir.empty() || options.security_permissive;
+  return is_open && !options.insecure ? env::Reach::kOwnMachine : env::Reach::kAnyMachine;
+}
+
+Status check_reach(env::Environment& env, const Options& options) {
+  if (reach_of(options) == env::Reach::kAnyMachine) return Status::ok();
+  // A malformed address is reported where it is used.
+  const auto host_of = [](const std::string& text) {
+    const auto address = env::Address::parse(text);
+    return address ? address->host : std::string();
+  };
+  node::MachineCheck check;
+  check.id = options.id;
+  if (!options.force_new_cluster) check.state_dir = options.state_dir;
+  check.listen_hosts = {host_of(options.listen)};
+  check.settings = {{"Options::advertise", host_of(options.advertise)}};
+  for (const std::string& text : options.join) {
+    check.settings.push_back({"Options::join", host_of(text)});
+  }
+  check.is_own_host = env::is_own_host;
+  check.remedy =
+      "To let anybody on the network change all data, set Options::insecure. Otherwise secure the "
+      "cluster with Options::security_dir (docs/security.md)";
+  return node::check_single_machine(env, check);
 }
 
 Result<env::Address> choose_listen_address(env::Environment& env, const std::string& text) {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "env/env.h"
+#include "env/posix/posix_env.h"
 #include "multiraft/options.h"
 #include "multiraft/status.h"
 #include "node/kv_node.h"
@@ -19,6 +20,10 @@ int64_t wait_ns(int64_t wait_ms);
 Status check(const Options& options);
 
 security::NodeSecurityOptions security_options(const Options& options);
+/// A node that needs no credentials serves only its own machine, unless Options::insecure is set.
+env::Reach reach_of(const Options& options);
+/// kInvalidArgument if it does, but its options or its state directory name another machine.
+Status check_reach(env::Environment& env, const Options& options);
 
 /// Parses `text`. Port 0 is replaced by a port that is free at the moment, for TCP and UDP: the
 /// node has to announce its address before it listens.

@@ -93,6 +93,24 @@ TEST_F(MisuseTest, WrongStateDirectory_ErasesNothing) {
   EXPECT_EQ(found->value_or(KeyValue()).value, "keys");
 }
 
+TEST_F(MisuseTest, AnotherMachine_NeedsSecurityOrInsecure) {
+  Options joining = options("state");
+  joining.join = {"192.0.2.1:7000"};
+  Options advertising = options("state");
+  advertising.advertise = "192.0.2.1:7000";
+  for (Options* given : {&joining, &advertising}) {
+    const Status status = NodeHost::start(std::move(*given)).status();
+    EXPECT_EQ(status.code(), StatusCode::kInvalidArgument);
+    EXPECT_THAT(status.message(), ::testing::HasSubstr("Options::insecure"));
+  }
+  EXPECT_FALSE(std::filesystem::exists(path("state")));
+
+  Options insecure = options("state");
+  insecure.advertise = "192.0.2.1:7000";
+  insecure.insecure = true;
+  EXPECT_EQ(ready(std::move(insecure))->address(), "192.0.2.1:7000");
+}
+
 /// Keeps one proposal and one read under way, whatever the answers are, up to a number of errors.
 struct Chain {
   void propose(int errors_left) {

@@ -53,7 +53,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   EmbeddedNode(Options options, Listener* listener)
       : options_(std::move(options)),
         reports_(listener != nullptr ? *listener : nobody_),
-        system_(env::make_posix_environment(&reports_)),
+        system_(env::make_posix_environment(&reports_, reach_of(options_))),
         security_(security::NodeSecurity::create(*system_, security_options(options_))),
         env_(environment_for(options_, *security_)),
         kv_node_(options_.keyspace
@@ -138,6 +138,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
 
 Status EmbeddedNode::start(const VersionRange& versions) {
   MR_RETURN_IF_ERROR(check(options_));
+  MR_RETURN_IF_ERROR(check_reach(*system_, options_));
   MR_RETURN_IF_ERROR(security_->start());
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
   MR_RETURN_IF_ERROR(check_engine(env_->file_system(), options_));

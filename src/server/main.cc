@@ -171,7 +171,8 @@ int check_configuration(const CommandLine& line, env::Environment& env) {
   log_start_warnings(line);
   const auto security =
       security::NodeSecurity::create(env, security_options(options, env::open_files_max()));
-  const Status read = security->start();
+  Status read = check_reach(options, env);
+  if (read) read = security->start();
   // start() has logged the conflicts.
   const bool is_valid = read && security->conflicts().empty();
   if (is_valid && security->mode() != security::Mode::kOff) {
@@ -209,7 +210,8 @@ int run(int argc, char** argv) {
     case CommandLine::Action::kCheckConfig:
       return check_configuration(*line, *env);
     case CommandLine::Action::kServe:
-      return serve(*line, *env, stop_signal);
+      return serve(*line, *env::make_posix_environment(&event_log, reach_of(line->options)),
+                   stop_signal);
   }
   return as_int(ExitStatus::kUsage);
 }

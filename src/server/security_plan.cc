@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "env/posix/own_machine.h"
 #include "env/posix/process.h"
+#include "node/machine_check.h"
 #include "server/memory_plan.h"
 
 namespace multiraft::server {
@@ -31,13 +33,45 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
   return options;
 }
 
-std::vector<std::string> allowed_hosts(const ServerOptions& flags) {
+bool is_open(const ServerOptions& flags) {
+  return flags.security_dir.empty() || flags.security_permissive;
+}
+
+env::Reach reach_of(const ServerOptions& flags) {
+  return is_open(flags) && !flags.insecure ? env::Reach::kOwnMachine : env::Reach::kAnyMachine;
+}
+
+Status check_reach(const ServerOptions& flags, env::Environment& env) {
+  if (reach_of(flags) == env::Reach::kAnyMachine) return Status::ok();
+  node::MachineCheck check;
+  check.id = flags.id;
+  if (!flags.force_new_cluster) check.state_dir = flags.state_dir;
+  check.listen_hosts = {flags.raft.host, flags.api.host, flags.etcd};
+  check.settings = {{"-advertise_raft", flags.advertise_raft.host},
+                    {"-advertise_api", flags.advertise_api.host},
+                    {"-advertise_etcd", flags.advertise_etcd}};
+  for (const env::Address& address : flags.join) check.settings.push_back({"-join", address.host});
+  check.is_own_host = env::is_own_host;
+  check.remedy =
+      "To let anybody on the network read, write and join, add -insecure, or set "
+      "MULTIRAFT_INSECURE=true, which earlier releases ignore. Otherwise secure the cluster with "
+      "-security_dir in strict mode (docs/security.md)";
+  return node::check_single_machine(env, check);
+}
+
+std::vector<std::string> host_names(const ServerOptions& flags) {
   std::vector<std::string> hosts = flags.allowed_hosts;
-  if (hosts.empty()) return hosts;
   // Other nodes use the host of the Raft port if the API is advertised without one.
-  hosts.insert(hosts.end(),
-               {flags.advertise_raft.host, flags.advertise_api.host, flags.advertise_etcd});
+  hosts.insert(hosts.end(), {flags.advertise_raft.host, flags.advertise_api.host,
+                             flags.advertise_etcd, flags.api.host, flags.etcd, env::host_name()});
   return hosts;
+}
+
+http::UnknownHosts unknown_hosts(const ServerOptions& flags) {
+  using enum http::UnknownHosts;
+  if (!flags.allowed_hosts.empty()) return kRefused;
+  if (!is_open(flags)) return kAllowed;
+  return flags.insecure ? kRefusedToBrowsers : kRefusedWithDomain;
 }
 
 size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t budget_bytes) {

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "env/posix/posix_env.h"
+#include "http/hosts.h"
 #include "security/node_security.h"
 #include "server/options.h"
 
@@ -20,7 +22,16 @@ size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t bu
 /// True if other machines may be able to connect to this listen address.
 bool is_beyond_loopback(const env::Address& address);
 
-/// The host names that all ports accept. Empty: any name.
-std::vector<std::string> allowed_hosts(const ServerOptions& flags);
+/// True if the node serves requests without credentials: it has no security, or is permissive.
+bool is_open(const ServerOptions& flags);
+/// An open node serves only its own machine, unless it has -insecure.
+env::Reach reach_of(const ServerOptions& flags);
+/// kInvalidArgument if the node serves only its own machine, but its flags or its state directory
+/// name another one. Writes nothing.
+Status check_reach(const ServerOptions& flags, env::Environment& env);
+
+/// The host names that all ports accept, and what they do about others.
+std::vector<std::string> host_names(const ServerOptions& flags);
+http::UnknownHosts unknown_hosts(const ServerOptions& flags);
 
 }  // namespace multiraft::server

@@ -114,6 +114,7 @@ Status ServerImpl::start() {
              {"state_dir", options_.state_dir},
              {"raft", options_.raft.to_string()},
              {"api", options_.api.to_string()}});
+  MR_RETURN_IF_ERROR(check_reach(options_, env_));
   MR_RETURN_IF_ERROR(security_->start());
   MR_RETURN_IF_ERROR(open_state());
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
@@ -311,8 +312,8 @@ void ServerImpl::end_restored_copy() {
 void ServerImpl::open_store_ports() {
   etcd::PortOptions options;
   options.host = options_.etcd;
-  options.advertised_host = options_.advertise_etcd;
-  options.allowed_hosts = allowed_hosts(options_);
+  options.host_names = host_names(options_);
+  options.unknown_hosts = unknown_hosts(options_);
   options.reserved_ports = {options_.raft.port, options_.api.port};
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
@@ -365,9 +366,9 @@ Status ServerImpl::start_rest() {
   options.redirect = options_.redirect;
   options.console = options_.console;
   options.version = MULTIRAFT_VERSION;
-  options.advertised_host = options_.advertise_api.host;
   options.limits.connections_max = http_connections_max_;
-  options.allowed_hosts = allowed_hosts(options_);
+  options.host_names = host_names(options_);
+  options.unknown_hosts = unknown_hosts(options_);
   options.limits.probe_connections_max = plan.http_probes_max;
   options.limits.backlog_bytes_per_worker_max =
       memory_.bytes(Budget::kWaitingResponses) / routers.size();

@@ -63,13 +63,26 @@ void warn_of_sizes(const ServerOptions& options) {
 
 void warn_of_open_ports(const ServerOptions& options) {
   if (options.security_permissive) {
-    log_event(Severity::kWarn, "security is permissive: anybody can still read, write and join",
+    log_event(Severity::kWarn, "security is permissive: requests still need no credentials",
               {{"advice", "once all nodes and clients use TLS, remove -security_mode"}});
-  } else if (options.security_dir.empty() &&
-             (is_beyond_loopback(options.raft) || is_beyond_loopback(options.api) ||
-              (!options.etcd.empty() && is_beyond_loopback({options.etcd})))) {
-    log_event(Severity::kWarn, "security is off: anybody on the network can read, write and join",
-              {{"advice", "use -security_dir (docs/security.md), or listen on 127.0.0.1"}});
+  }
+  if (!is_open(options)) {
+    if (options.insecure)
+      log_event(Severity::kWarn, "-insecure has no effect on a secure node",
+                {{"advice", "remove it"}});
+    return;
+  }
+  if (!is_beyond_loopback(options.raft) && !is_beyond_loopback(options.api) &&
+      (options.etcd.empty() || !is_beyond_loopback({options.etcd}))) {
+    return;
+  }
+  if (options.insecure) {
+    log_event(Severity::kWarn, "-insecure: anybody on the network can read, write and join",
+              {{"advice", "secure the cluster with -security_dir (docs/security.md)"}});
+  } else {
+    log_event(
+        Severity::kInfo, "the node serves only this machine",
+        {{"advice", "for other machines, use -security_dir (docs/security.md) or -insecure"}});
   }
 }
 
