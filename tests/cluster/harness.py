@@ -175,6 +175,8 @@ class Node:
             self.state_dir.mkdir(parents=True)
             (self.state_dir / "reserve").touch()
         env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else {}  # A flag overrides it.
+        if self.namespace and self.security_mode != "strict":
+            env["MULTIRAFT_INSECURE"] = "true"  # Earlier releases would refuse the flag.
         self.process = launch(command, self.log_path, {**env, **self.env})
         return self
 
