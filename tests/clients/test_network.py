@@ -22,7 +22,8 @@ def node(running_drivers):
     with own_network.entered() as is_inside:
         if not is_inside:
             pytest.skip("network namespaces need root")
-        nodes = Cluster(flags=STEADY, light=True)
+        # With -insecure, programs may reach the node under any name.
+        nodes = Cluster(flags=[*STEADY, "-insecure"], light=True)
         try:
             yield nodes.start(1)[1]
         finally:

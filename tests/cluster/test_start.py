@@ -225,5 +225,5 @@ def test_CheckConfig_GivesTheWarningsOfAStart(tmp_path):
     flags = flags_for(tmp_path / "state", "-id", "1", "-check_config", *sizes)
     status, said = run_to_exit(flags, env={"MULTIRAFT_SECURITYDIR": "x", "MULTIRAFT_ID": "2"})
     assert status == 0, said
-    for warning in "SECURITYDIR", "overridden", "lower -cache_mb", "range_max_mb", "security is off":
+    for warning in "SECURITYDIR", "overridden", "lower -cache_mb", "range_max_mb", "this machine":
         assert warning in said

@@ -148,7 +148,7 @@ def is_open(path):
 
 
 def test_Gateway_RefusesWebPages_AlsoThroughARelay(new_cluster):
-    cluster = new_cluster(flags=[*STEADY, "-allowed_hosts=kv.example"])
+    cluster = new_cluster(flags=[*STEADY, "-allowed_hosts=kv.example", "-insecure"])
     first = cluster.add(1, flags=[f"-etcd={etcd_host(1)}"])
     cluster.add(2, first, [f"-etcd={etcd_host(2)}", "-advertise_etcd=two.example"])
     store = Store.create(cluster.start_added(), members=[1]).wait([2])

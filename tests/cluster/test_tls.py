@@ -123,13 +123,13 @@ def test_BadFileAtStart_IsStatus2_WithFileAndCause(tmp_path):
     assert status == 2 and "needs -security_dir" in said
 
 
-def test_OpenNode_WarnsBeyondLoopback_AndSurvivesSighup(new_cluster):
+def test_InsecureNode_WarnsBeyondLoopback_AndSurvivesSighup(new_cluster):
     for host, warns in (("", True), ("127.0.0.1", False)):
-        node = new_cluster(host=host, flags=["-bootstrap"]).add(1).start().wait_ready()
+        node = new_cluster(host=host, flags=["-bootstrap", "-insecure"]).add(1).start().wait_ready()
         node.signal(signal.SIGHUP)
         assert node.request("GET", "/v1/cluster").json()["security"] == "off"
         assert node.stop() == 0
-        assert node.log_path.read_text().count("security is off") == warns
+        assert node.log_path.read_text().count("anybody on the network") == warns
 
 
 # --- Nodes -----------------------------------------------------------------------------------
