@@ -41,6 +41,7 @@ std::vector<std::string> list_withdrawn(const Access& saved, const Access& kept,
 struct PresentUser {
   std::vector<auth::Grant> grants = {};
   std::set<uint64_t> token_ids = {};
+  std::string etag = {};  ///< Empty if the node is too old to report one.
 };
 
 /// How far the earlier runs of a restore have come with a user.

@@ -253,7 +253,7 @@ Status Restorer::restore_all(const registry::RegistryView& former) {
     options_.warn("placement is paused, as it was when the backup was taken");
   }
   // After the keys, so that no client with a former token sees or changes a part of them.
-  if (restores_users()) MR_RETURN_IF_ERROR(restore_users());
+  if (restores_users()) MR_RETURN_IF_ERROR(restore_users(former));
   return resumes_placement ? pause_placement(false) : Status::ok();
 }
 
@@ -414,16 +414,19 @@ Status Restorer::create_listed_groups(std::string list_json) {
   return Status::ok();
 }
 
-Result<client::Response> Restorer::send(std::string target, std::string body, std::string method) {
+Result<client::Response> Restorer::send(std::string target, std::string body, std::string method,
+                                        std::vector<client::Field> fields) {
   // This fails if another run has taken over, so that a run that was suspended for a long time does
   // not bring back the users and rules that were removed since.
   MR_RETURN_IF_ERROR(journal_.advance({}));
-  return client_.call(
-      {std::move(method), std::move(target), {}, std::move(body), "application/json"});
+  return client_.call({std::move(method), std::move(target), std::move(fields), std::move(body),
+                       "application/json"});
 }
 
-Status Restorer::call(std::string target, std::string body, std::string method) {
-  const auto response = send(std::move(target), std::move(body), std::move(method));
+Status Restorer::call(std::string target, std::string body, std::string method,
+                      std::vector<client::Field> fields) {
+  const auto response =
+      send(std::move(target), std::move(body), std::move(method), std::move(fields));
   if (!response) return response.status();
   return response->status / 100 == 2 ? Status::ok() : problem_of(*response);
 }

@@ -149,8 +149,12 @@ class Restorer {
   Status restore_revocations();
   /// Without their tokens.
   Result<PresentUsers> ask_users();
-  Status restore_users();
-  Status change_user(const std::string& name, const UserChange& change);
+  Status restore_users(const registry::RegistryView& former);
+  /// Removes the grants for groups that this restore has not brought back.
+  Status drop_orphaned_grants(const registry::RegistryView& former);
+  /// `conditions` guard the change of the grants, and the deletion.
+  Status change_user(const std::string& name, const UserChange& change,
+                     const std::vector<client::Field>& conditions);
   // -- restore_keys.cc
   void connect_to_nodes();
   /// Sends a piece without rows to each group of this restore.
@@ -168,9 +172,11 @@ class Restorer {
   Status check_whole(GroupId store, const registry::StoreRecord& record) const;
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
-  Result<client::Response> send(std::string target, std::string body, std::string method);
+  Result<client::Response> send(std::string target, std::string body, std::string method,
+                                std::vector<client::Field> fields = {});
   /// Like send(), for requests whose HTTP status is their whole result.
-  Status call(std::string target, std::string body, std::string method = "POST");
+  Status call(std::string target, std::string body, std::string method = "POST",
+              std::vector<client::Field> fields = {});
   uint64_t now_ms() const;
 
   Clients& clients_;

@@ -14,6 +14,7 @@
 #include "backup/answers.h"
 #include "backup/restore.h"
 #include "base/base64.h"
+#include "base/cluster_version.h"
 #include "base/returned_rights.h"
 #include "responses/reader.h"
 
@@ -211,6 +212,7 @@ Result<Restorer::PresentUsers> Restorer::ask_users() {
   PresentUsers users;
   for (const boost::json::value& item : responses::list_in(*listed, "users")) {
     PresentUser& user = users[responses::text_in(item, "name")];
+    user.etag = responses::text_in(item, "etag");
     for (const boost::json::value& grant : responses::list_in(item, "grants")) {
       user.grants.push_back(listed_grant(grant));
     }
@@ -218,10 +220,37 @@ Result<Restorer::PresentUsers> Restorer::ask_users() {
   return users;
 }
 
+Status Restorer::drop_orphaned_grants(const registry::RegistryView& former) {
+  std::map<GroupId, bool> is_restored;
+  std::vector<std::string> dropped;
+  for (auth::User& user : access_.users) {
+    for (const auth::Grant& grant : user.grants) {
+      if (grant.scope != auth::Scope::kGroup || is_restored.contains(grant.group)) continue;
+      const auto group = client_.call({"GET", "/v1/groups/" + to_string(grant.group), {}, {}, {}});
+      if (!group) return group.status();
+      if (group->status != 200 && group->status != 404) return problem_of(*group);
+      // If only the cluster has the group, the grant was meant for another one with its number.
+      is_restored[grant.group] = group->status == 200 && former.group(grant.group) != nullptr;
+    }
+    const auto is_orphaned = [&is_restored](const auth::Grant& grant) {
+      return grant.scope == auth::Scope::kGroup && !is_restored.at(grant.group);
+    };
+    if (std::erase_if(user.grants, is_orphaned) > 0) dropped.push_back(user.name);
+  }
+  if (!dropped.empty()) {
+    options_.warn("these users do not get their grants for groups that are not restored: " +
+                  join_some(std::move(dropped)));
+  }
+  return Status::ok();
+}
+
 /// The record counts the users as the rows of one more file. It counts those of the saved registry,
 /// because only these are the same in each run.
-Status Restorer::restore_users() {
+Status Restorer::restore_users(const registry::RegistryView& former) {
   if (saved_access_.users.empty()) return Status::ok();
+  MR_RETURN_IF_ERROR(drop_orphaned_grants(former));
+  const auto version = ask_cluster_version(client_);
+  if (!version) return version.status();
   Result<PresentUsers> users = ask_users();
   if (!users) return users.status();
   std::vector<std::string> foreign;
@@ -238,7 +267,13 @@ Status Restorer::restore_users() {
                                                                : UserProgress::kDone;
     const UserChange change = plan_user(saved, access_.user(saved.name), present, progress);
     if (change.is_foreign) foreign.push_back(saved.name);
-    MR_RETURN_IF_ERROR(change_user(saved.name, change));
+    // An admin may change the user after it was listed. Older nodes refuse these headers.
+    std::vector<client::Field> conditions;
+    if (has_feature(*version, Feature::kConditionalChanges)) {
+      conditions.push_back(present != nullptr ? client::Field{"If-Match", '"' + present->etag + '"'}
+                                              : client::Field{"If-None-Match", "*"});
+    }
+    MR_RETURN_IF_ERROR(change_user(saved.name, change, conditions));
     ++next.row;
     MR_RETURN_IF_ERROR(journal_.advance(next));
   }
@@ -251,18 +286,20 @@ Status Restorer::restore_users() {
   return Status::ok();
 }
 
-Status Restorer::change_user(const std::string& name, const UserChange& change) {
+Status Restorer::change_user(const std::string& name, const UserChange& change,
+                             const std::vector<client::Field>& conditions) {
   const std::string path = "/v1/auth/users/" + name;
   // A retry of a deletion finds nothing.
-  const auto remove = [this](const std::string& target) {
-    const Status removed = call(target, "", "DELETE");
+  const auto remove = [this](const std::string& target, std::vector<client::Field> fields) {
+    const Status removed = call(target, "", "DELETE", std::move(fields));
     return removed.code() == StatusCode::kNotFound ? Status::ok() : removed;
   };
-  if (change.deletes) return remove(path);
+  if (change.deletes) return remove(path, conditions);
+  // This comes first, because the ETag also covers the tokens.
+  if (change.grants) MR_RETURN_IF_ERROR(call(path, user_body(*change.grants), "PUT", conditions));
   for (const uint64_t id : change.revoked_tokens) {
-    MR_RETURN_IF_ERROR(remove(path + "/tokens/" + auth::id_text(id)));
+    MR_RETURN_IF_ERROR(remove(path + "/tokens/" + auth::id_text(id), {}));
   }
-  if (change.grants) MR_RETURN_IF_ERROR(call(path, user_body(*change.grants), "PUT"));
   for (const auth::Token& token : change.added_tokens) {
     if (token.has_expired(now_ms())) continue;
     const std::string id = auth::id_text(auth::id_of(token.hash));
