@@ -127,8 +127,10 @@ export async function getNodes(): Promise<Api["Node"][]> {
 }
 
 /** Starts a change that may take long. Returns what to tell the user if it is not over yet. */
-export async function change(method: string, path: string, json?: unknown) {
-  const response = await send(method, path, { json, query: { wait: "3s" } });
+export async function change(
+  method: string, path: string, json?: unknown, headers?: Options["headers"],
+) {
+  const response = await send(method, path, { json, headers, query: { wait: "3s" } });
   if (response.status !== 202) return undefined;
   const { operation } = (await response.json()) as Api["OperationReference"];
   return operation ? `The change continues as operation ${operation}.` : "The change continues.";

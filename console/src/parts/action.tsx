@@ -2,6 +2,7 @@
 // server's answer if the change is refused.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Conflict } from "../lib/conflict";
 import { place } from "../lib/location";
 import { useSession } from "../lib/session";
 import { useStore } from "../lib/store";
@@ -38,6 +39,10 @@ export interface Action {
 /** The message of an editor that was saved as it was opened. */
 export const UNCHANGED = "Nothing was changed.";
 
+/** The fields that have a value, as one text. */
+export const summaryOf = (fields: Field[]) =>
+  fields.filter(({ value }) => value).map(({ label, value }) => `${label}: ${value}`).join("; ");
+
 export function ActionButton(
   props: { label: string; action: () => Action; tone?: "primary" | "danger"; about?: string },
 ) {
@@ -70,6 +75,7 @@ function Dialog({ action }: { action: Action }) {
   const { dialog: current, message, changes } = useSession();
   const dialog = useRef<HTMLDialogElement>(null);
   const [failure, setFailure] = useState("");
+  const [conflict, setConflict] = useState<Conflict<Values>>();
   const [isBusy, setBusy] = useState(false);
   const [typed, setTyped] = useState("");
   const { fields = [] } = action;
@@ -97,16 +103,17 @@ function Dialog({ action }: { action: Action }) {
     }
   }
 
-  async function submit(form: HTMLFormElement) {
+  async function submit(form: HTMLFormElement, run = action.run) {
     const values = valuesOf(form);
     setBusy(true);
     try {
-      const result = await action.run?.(values);
+      const result = await run?.(values);
       dialog.current?.close();
       if (typeof result === "object") current.set(result);
       else message.set(result ?? `${action.title}: done.`);
     } catch (error) {
       setFailure((error as Error).message);
+      setConflict(error instanceof Conflict ? error as Conflict<Values> : undefined);
       // The user may have closed the dialog while it waited.
       if (!dialog.current?.open) message.set((error as Error).message);
     }
@@ -128,7 +135,15 @@ function Dialog({ action }: { action: Action }) {
           onInput={(event) => setTyped(event.currentTarget.value)} />
       </div>}
       {failure && <Notice tone="bad">{failure}</Notice>}
+      {conflict?.present !== undefined && <div class="field">
+        <label for="present">What is stored now</label>
+        <textarea id="present" readOnly rows={4} value={conflict.present} />
+      </div>}
       <div class="buttons">
+        {conflict?.override && <button type="button" class="danger" disabled={isBusy}
+          onClick={({ currentTarget }) => void submit(currentTarget.form!, conflict.override?.run)}>
+          {conflict.override.label}
+        </button>}
         <button type="button" onClick={() => dialog.current?.close()}>Close</button>
         {action.run && <button class={isDangerous ? "danger filled" : "primary"}
           disabled={isBusy || (isDangerous && typed.trim() !== action.confirm?.trim())}>

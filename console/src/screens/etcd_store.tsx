@@ -1,9 +1,12 @@
 // What is special about a group that speaks the etcd v3 API.
 
-import { type Api, change, send } from "../lib/api";
+import { type Api, change, get, send } from "../lib/api";
+import { conditionsOf, guarded } from "../lib/conflict";
 import { count, duration, listOf, size, wholeNumber } from "../lib/format";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton, type Field, UNCHANGED, type Values } from "../parts/action";
+import {
+  type Action, ActionButton, type Field, UNCHANGED, type Values, summaryOf,
+} from "../parts/action";
 import { Card, Facts, Notice } from "../parts/basics";
 
 type Settings = Api["Store"];
@@ -44,18 +47,27 @@ export const createStore = (groupFields: Field[]): Action => ({
   } satisfies Api["NewGroup"]),
 });
 
-const changeLimits = (id: Api["Group"]["id"], now: Settings): Action => ({
-  title: `Change the limits of store ${id}`,
-  fields: limitFields(now),
-  run: async (values) => {
-    // Another operator may have changed one of the other limits since the dialog was opened.
-    const limits = limitsOf(values);
-    const changed = (Object.keys(limits) as (keyof typeof limits)[])
-      .filter((name) => limits[name] !== now[name]);
-    if (changed.length === 0) return UNCHANGED;
-    const etcd = Object.fromEntries(changed.map((name) => [name, limits[name]]));
-    await send("PATCH", `/v1/groups/${id}`, { json: { etcd } satisfies Api["GroupChange"] });
-  },
+const changeLimits = (group: Api["Group"], shown: Settings): Action => ({
+  title: `Change the limits of store ${group.id}`,
+  fields: limitFields(shown),
+  run: guarded<Api["Group"], Values>({
+    what: `store ${group.id}`,
+    opened: group,
+    read: () => get(`/v1/groups/${group.id}`),
+    describe: ({ etcd }) => summaryOf([{ name: "port", label: "Port", value: String(etcd?.port) },
+      ...limitFields(etcd)]),
+    offers: ["overwrite"],
+    write: async (base, values) => {
+      // Overwriting keeps what another operator has done to the limits that this one left alone.
+      const limits = limitsOf(values);
+      const changed = (Object.keys(limits) as (keyof typeof limits)[])
+        .filter((name) => limits[name] !== shown[name]);
+      if (changed.length === 0) return UNCHANGED;
+      const etcd = Object.fromEntries(changed.map((name) => [name, limits[name]]));
+      await send("PATCH", `/v1/groups/${group.id}`,
+        { json: { etcd } satisfies Api["GroupChange"], headers: conditionsOf(base) });
+    },
+  }),
 });
 
 /** The same threshold as in the alert MultiraftStoreNearQuota. */
@@ -68,9 +80,9 @@ const usedPercent = (store: Settings) =>
 export const storeSummary = (store: Settings) => `etcd, port ${store.port}` +
   (store.used_bytes === undefined ? "" : `, ${usedPercent(store)}% full`);
 
-export function StoreCard({ id, store }: { id: Api["Group"]["id"]; store: Settings }) {
+export function StoreCard({ group, store }: { group: Api["Group"]; store: Settings }) {
   return <Card title="etcd store" actions={useUser().is("operator") &&
-    <ActionButton label="Change the limits" action={() => changeLimits(id, store)} />}>
+    <ActionButton label="Change the limits" action={() => changeLimits(group, store)} />}>
     {store.restoring && <Notice tone="bad">The store is closed until its restore ends.</Notice>}
     {usedPercent(store) >= NEAR_QUOTA_PERCENT && <Notice tone="bad">
       This store uses {usedPercent(store)}% of its quota, and refuses puts when it is full. Compact

@@ -2,12 +2,13 @@
 
 import { useState } from "preact/hooks";
 import { type Api, change, get, getNodes, send } from "../lib/api";
+import { conditionsOf, guarded, unlessGone } from "../lib/conflict";
 import { count, duration, plural, size } from "../lib/format";
 import { go, href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { isSilent } from "../lib/zones";
-import { type Action, ActionButton } from "../parts/action";
+import { type Action, ActionButton, type Values } from "../parts/action";
 import { Badge, Card, Facts, Loaded, Notice, Screen, Table } from "../parts/basics";
 import { StoreCard } from "./etcd_store";
 
@@ -67,17 +68,25 @@ const destroy = (group: Group, setGone: (isGone: boolean) => void): Action => ({
     "Only a backup can bring them back.",
   ],
   confirm: `group ${group.id}`,
-  run: async () => {
-    setGone(true);
-    try {
-      const result = await change("DELETE", pathOf(group));
-      go("groups");
-      return result;
-    } catch (error) {
-      setGone(false);
-      throw error;
-    }
-  },
+  run: guarded<Group, Values>({
+    what: `group ${group.id}`,
+    opened: group,
+    read: () => get(pathOf(group)),
+    describe: ({ etcd, members }) => `${etcd ? `A store on port ${etcd.port}` : "A group"} ` +
+      `with the members ${members.map(({ id }) => id).join(", ")}`,
+    write: async (base) => {
+      setGone(true);
+      try {
+        const result =
+          await unlessGone(change("DELETE", pathOf(group), undefined, conditionsOf(base)));
+        go("groups");
+        return result;
+      } catch (error) {
+        setGone(false);
+        throw error;
+      }
+    },
+  }),
 });
 
 function Row(props: { group: Group; member: Member; responds: boolean; mayChange: boolean }) {
@@ -123,7 +132,7 @@ function Details({ group }: { group: Group }) {
         "Age of this information": group.age_ms ? duration(group.age_ms) : undefined,
       }} />
     </Card>
-    {group.etcd && <StoreCard id={group.id} store={group.etcd} />}
+    {group.etcd && <StoreCard group={group} store={group.etcd} />}
     <Card title="Members" actions={mayChange && others.length > 0 &&
       <ActionButton label="Add a member" action={() => add(group, others)} />}>
       <Table label="members" titles={["Node", "Role", "Replication", "#Lag in entries", ""]}>

@@ -1,7 +1,8 @@
 // Reads and writes the keys of the sharded keyspace, or of one group.
 
-import { type Api, Failure, get, send } from "../lib/api";
+import { type Api, get, send } from "../lib/api";
 import { type Bytes, afterPrefix, arrayOf, fromJson, toBase64 } from "../lib/bytes";
+import { Unmet, conditionsOf } from "../lib/conflict";
 
 export const SHARDED = "sharded";
 
@@ -78,12 +79,6 @@ export async function read(group: string, key: Bytes, last?: Value | null): Prom
 /** In place of a time to live: the key keeps its expiry time. */
 export const KEEP_TTL = "keep";
 
-function conflict(before: Value | null, problem?: Api["Problem"]): Failure {
-  const cause = before ? "Somebody has changed this key since you opened it" : "This key exists";
-  return new Failure(`${cause}, so nothing was changed. Close this dialog to see its value.` +
-    (problem ? ` (${problem.detail})` : ""), problem);
-}
-
 /** Only a transaction can keep the expiry time. A new ttl would depend on the browser's clock. */
 async function writeKeepingTtl(group: string, key: Bytes, before: Value, bytes: Bytes) {
   const key_base64 = btoa(key);
@@ -92,25 +87,21 @@ async function writeKeepingTtl(group: string, key: Bytes, before: Value, bytes: 
     then: [{ put: { key_base64, value_base64: btoa(bytes), keep_ttl: true } }],
   };
   const response = await send("POST", `${baseOf(group)}/txn`, { json });
-  if (!((await response.json()) as Api["TransactionResult"]).succeeded) throw conflict(before);
+  if (!((await response.json()) as Api["TransactionResult"]).succeeded) throw new Unmet("");
 }
 
 /** Writes the key, or deletes it without `bytes`, unless it has changed since `before`. */
 export async function write(
   group: string, key: Bytes, before: Value | null, bytes?: Bytes, ttl?: string,
 ): Promise<void> {
-  if (ttl === KEEP_TTL && before && bytes !== undefined) {
+  if (ttl === KEEP_TTL && bytes !== undefined) {
+    if (!before) throw new RangeError("A new key has no time to live to keep: enter a number.");
     return writeKeepingTtl(group, key, before, bytes);
   }
-  try {
-    await send(bytes === undefined ? "DELETE" : "PUT", `${baseOf(group)}/kv`, {
-      // Browsers and proxies would change a key in the path: they merge slashes and resolve dots.
-      query: { key_base64: toBase64(key), ttl },
-      headers: before ? { "If-Match": `"${before.etag}"` } : { "If-None-Match": "*" },
-      body: bytes === undefined ? undefined : arrayOf(bytes),
-    });
-  } catch (error) {
-    if (!(error instanceof Failure) || error.problem?.status !== 412) throw error;
-    throw conflict(before, error.problem);
-  }
+  await send(bytes === undefined ? "DELETE" : "PUT", `${baseOf(group)}/kv`, {
+    // Browsers and proxies would change a key in the path: they merge slashes and resolve dots.
+    query: { key_base64: toBase64(key), ttl },
+    headers: conditionsOf(before),
+    body: bytes === undefined ? undefined : arrayOf(bytes),
+  });
 }

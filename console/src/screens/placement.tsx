@@ -2,10 +2,11 @@
 
 import { type Api, get, send } from "../lib/api";
 import { fromJson, fromPrintable, printable } from "../lib/bytes";
+import { conditionsOf, deleteIfSame, guarded } from "../lib/conflict";
 import { count, listOf, plural, sentence, wholeNumber } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton, type Values } from "../parts/action";
+import { type Action, ActionButton, type Field, type Values, summaryOf } from "../parts/action";
 import { Card, Loaded, Notice, Table } from "../parts/basics";
 import { KEY_HINT } from "./range";
 import { spanText } from "./range_map";
@@ -37,46 +38,60 @@ const ruleOf = (values: Values): Api["NewRule"] => ({
     { delimiter: values.delimiter, depth: wholeNumber(values.depth, "The depth") }),
 });
 
-const edit = (all: Rule[], rule?: Rule): Action => ({
+const fieldsOf = (rule?: Rule): Field[] => [
+  { name: "start", label: "From key", value: printable(startOf(rule)), hint: KEY_HINT },
+  { name: "end", label: "Up to key", value: printable(endOf(rule)), hint: "Empty: the last." },
+  { name: "voters", label: "Voters", value: String(rule?.voters ?? 3) },
+  { name: "learners", label: "Learners", value: String(rule?.learners ?? 0) },
+  { name: "constraints", label: "Constraints", value: rule?.constraints.join(", "),
+    hint: "Such as disk=ssd, zone!=c" },
+  { name: "leaders", label: "Preferred leaders", value: rule?.leaders.join(", ") },
+  { name: "spread", label: "Spread over", value: rule?.spread.join(", ") ?? "zone, rack, host" },
+  { name: "isolation", label: "Isolation", value: rule?.isolation },
+  { name: "delimiter", label: "Delimiter", value: rule?.delimiter,
+    hint: "Keys that share a prefix with this many delimiters stay in one range." },
+  { name: "depth", label: "Depth", value: String(rule?.depth ?? 1) },
+  { name: "priority", label: "Priority", value: String(rule?.priority ?? 0) },
+];
+
+const getRules = async () => (await get<Api["Rules"]>("/v1/placement/rules")).rules;
+
+const about = (rule?: Rule) => ({
+  what: rule ? `the rule ${rule.id}` : "this rule",
+  opened: rule ?? null,
+  read: async ({ id = rule?.id }: Values) =>
+    (await getRules()).find((each) => each.id === id?.trim()) ?? null,
+  describe: (present: Rule) => summaryOf(fieldsOf(present)),
+});
+
+const edit = (rule?: Rule): Action => ({
   title: rule ? `Edit the rule ${rule.id}` : "Add a rule",
   verb: "Save",
   plan: ["Ranges are split at the rule's boundaries, and replicas move to satisfy the rule."],
-  fields: [
-    ...(rule ? [] : [{ name: "id", label: "Name" }]),
-    { name: "start", label: "From key", value: printable(startOf(rule)), hint: KEY_HINT },
-    { name: "end", label: "Up to key", value: printable(endOf(rule)), hint: "Empty: the last." },
-    { name: "voters", label: "Voters", value: String(rule?.voters ?? 3) },
-    { name: "learners", label: "Learners", value: String(rule?.learners ?? 0) },
-    { name: "constraints", label: "Constraints", value: rule?.constraints.join(", "),
-      hint: "Such as disk=ssd, zone!=c" },
-    { name: "leaders", label: "Preferred leaders", value: rule?.leaders.join(", ") },
-    { name: "spread", label: "Spread over", value: rule?.spread.join(", ") ?? "zone, rack, host" },
-    { name: "isolation", label: "Isolation", value: rule?.isolation },
-    { name: "delimiter", label: "Delimiter", value: rule?.delimiter,
-      hint: "Keys that share a prefix with this many delimiters stay in one range." },
-    { name: "depth", label: "Depth", value: String(rule?.depth ?? 1) },
-    { name: "priority", label: "Priority", value: String(rule?.priority ?? 0) },
-  ],
-  run: async (values) => {
-    const id = rule?.id ?? values.id?.trim();
-    if (!rule && all.some((each) => each.id === id)) throw new RangeError("This name is taken.");
-    await send("PUT", pathOf(id), { json: ruleOf(values) });
-  },
+  fields: [...(rule ? [] : [{ name: "id", label: "Name" }]), ...fieldsOf(rule)],
+  run: guarded<Rule, Values>({
+    ...about(rule),
+    offers: rule && ["overwrite", "create"],
+    write: async (base, values) => void await send("PUT", pathOf(rule?.id ?? values.id?.trim()),
+      { json: ruleOf(values), headers: conditionsOf(base) }),
+  }),
 });
 
 const remove = (rule: Rule): Action => ({
   title: `Delete the rule ${rule.id}`,
   plan: ["Its keys follow the remaining rules, so their replicas may move or become fewer."],
   confirm: rule.id,
-  run: async () => void await send("DELETE", pathOf(rule.id)),
+  run: guarded<Rule, Values>({
+    ...about(rule),
+    write: (base) => deleteIfSame(pathOf(rule.id), base),
+  }),
 });
 
 export function Rules() {
   const mayChange = useUser().is("operator");
-  const polled = usePoll(async () => (await get<Api["Rules"]>("/v1/placement/rules")).rules, 5_000);
-  const all = polled.data ?? [];
+  const polled = usePoll(getRules, 5_000);
   return <Card title="Rules"
-    actions={mayChange && <ActionButton label="Add a rule" action={() => edit(all)} />}>
+    actions={mayChange && <ActionButton label="Add a rule" action={() => edit()} />}>
     <Loaded from={polled}>{(rules) =>
       <Table label="rules" titles={["Rule", "Keys", "Replicas", "Constraints", "Spread over", ""]}>
         {rules.map((rule) => <tr key={rule.id}>
@@ -89,7 +104,7 @@ export function Rules() {
           <td>{rule.constraints.map((text) => <span class="label">{text}</span>)}</td>
           <td>{rule.spread.join(", ")}</td>
           <td>{mayChange && <div class="buttons">
-            <ActionButton label="Edit" about={`rule ${rule.id}`} action={() => edit(all, rule)} />
+            <ActionButton label="Edit" about={`rule ${rule.id}`} action={() => edit(rule)} />
             {rule.id !== "default" && <ActionButton label="Delete" about={`rule ${rule.id}`}
               tone="danger" action={() => remove(rule)} />}
           </div>}</td>

@@ -2,11 +2,12 @@
 
 import { type Api, get, send } from "../lib/api";
 import { fromJson, fromPrintable, printable } from "../lib/bytes";
-import { time, wholeNumber } from "../lib/format";
+import { conditionsOf, deleteIfSame, guarded } from "../lib/conflict";
+import { plural, time, wholeNumber } from "../lib/format";
 import { href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton } from "../parts/action";
+import { type Action, ActionButton, type Values } from "../parts/action";
 import { Card, Empty, Loaded, Screen, Table } from "../parts/basics";
 
 type User = Api["User"];
@@ -24,7 +25,18 @@ function grantOf(line: string) {
   return { role, group, prefix_base64: prefix && btoa(fromPrintable(prefix)) };
 }
 
-const edit = (all: User[], user?: User): Action => ({
+const getUsers = async () => (await get<Api["Users"]>("/v1/auth/users")).users;
+
+const about = (user?: User) => ({
+  what: user ? `the user ${user.name}` : "this user",
+  opened: user ?? null,
+  read: async ({ name = user?.name }: Values) =>
+    (await getUsers()).find((each) => each.name === name?.trim()) ?? null,
+  describe: ({ grants, tokens }: User) =>
+    [...grants.map(grantText), `(${plural(tokens, "token")})`].join("\n"),
+});
+
+const edit = (user?: User): Action => ({
   title: user ? `Edit the grants of ${user.name}` : "Add a user",
   verb: "Save",
   plan: [
@@ -36,20 +48,24 @@ const edit = (all: User[], user?: User): Action => ({
     { name: "grants", label: "Grants", lines: 5, value: user?.grants.map(grantText).join("\n"),
       hint: "One per line, such as: writer sharded orders/" },
   ],
-  run: async ({ name = user?.name, grants = "" }) => {
-    if (!user && all.some((each) => each.name === name?.trim())) {
-      throw new RangeError("This name is taken.");
-    }
-    const json = { grants: grants.split("\n").filter((line) => line.trim()).map(grantOf) };
-    await send("PUT", pathOf(name?.trim()), { json });
-  },
+  run: guarded<User, Values>({
+    ...about(user),
+    offers: user && ["overwrite", "create"],
+    write: async (base, { name = user?.name, grants = "" }) => {
+      const json = { grants: grants.split("\n").filter((line) => line.trim()).map(grantOf) };
+      await send("PUT", pathOf(name?.trim()), { json, headers: conditionsOf(base) });
+    },
+  }),
 });
 
-const remove = ({ name }: User): Action => ({
-  title: `Remove the user ${name}`,
+const remove = (user: User): Action => ({
+  title: `Remove the user ${user.name}`,
   plan: ["Its tokens stop working within two seconds, and its open watches end."],
-  confirm: name,
-  run: async () => void await send("DELETE", pathOf(name)),
+  confirm: user.name,
+  run: guarded<User, Values>({
+    ...about(user),
+    write: (base) => deleteIfSame(pathOf(user.name), base),
+  }),
 });
 
 const createToken = (name: string): Action => ({
@@ -95,10 +111,10 @@ function Tokens({ name }: { name: string }) {
 }
 
 function UserList({ selected }: { selected?: string }) {
-  const polled = usePoll(async () => (await get<Api["Users"]>("/v1/auth/users")).users, 5_000);
+  const polled = usePoll(getUsers, 5_000);
   const all = polled.data ?? [];
   return <Screen title="Users"
-    actions={<ActionButton label="Add a user" tone="primary" action={() => edit(all)} />}>
+    actions={<ActionButton label="Add a user" tone="primary" action={() => edit()} />}>
     <Card><Loaded from={polled}>{(users) => users.length === 0
       ? <Empty>There is only the built-in admin. Add a user for each application and person.</Empty>
       : <Table label="users" titles={["User", "Grants", "#Tokens", ""]}>
@@ -107,7 +123,7 @@ function UserList({ selected }: { selected?: string }) {
           <td class="wrap">{user.grants.map((g) => <span class="label">{grantText(g)}</span>)}</td>
           <td class="number">{user.tokens}</td>
           <td><div class="buttons">
-            <ActionButton label="Edit" about={user.name} action={() => edit(all, user)} />
+            <ActionButton label="Edit" about={user.name} action={() => edit(user)} />
             <ActionButton label="Remove" about={user.name} tone="danger"
               action={() => remove(user)} />
           </div></td>

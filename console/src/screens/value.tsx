@@ -2,6 +2,7 @@
 
 import { useMemo, useState } from "preact/hooks";
 import { type Bytes, fromPrintable, printable, toHex, toText } from "../lib/bytes";
+import { guarded } from "../lib/conflict";
 import { indentJson, size, time } from "../lib/format";
 import { go } from "../lib/location";
 import { usePoll } from "../lib/poll";
@@ -16,36 +17,57 @@ const SHOWN_BYTES_MAX = 64 * 1024;
 
 const ttlOf = ({ ttl }: Values) => ttl?.trim() || undefined;
 
+const about = (group: string, keyOf: (values: Values) => Bytes, opened: Value | null) => ({
+  what: "this key",
+  opened,
+  read: (values: Values) => read(group, keyOf(values)),
+  describe: ({ bytes }: Value) =>
+    toText(bytes)?.slice(0, SHOWN_BYTES_MAX) ?? toHex(bytes.slice(0, SHOWN_BYTES_MAX)),
+  isSaved: (present: Value | null, values: Values) => present?.bytes === bytesOf(values),
+});
+
+const typedKey = ({ key = "" }: Values) => fromPrintable(key);
+
 export const create = (group: string, prefix: Bytes): Action => ({
   title: "Create a key",
   fields: [
     { name: "key", label: "Key", value: printable(prefix), hint: KEY_HINT }, ...valueFields(),
   ],
-  run: async (values) => {
-    const key = fromPrintable(values.key ?? "");
-    await write(group, key, null, bytesOf(values), ttlOf(values));
-    go("keys", { group, prefix, key });
-  },
+  run: guarded<Value, Values>({
+    ...about(group, typedKey, null),
+    write: async (base, values) => {
+      await write(group, typedKey(values), base, bytesOf(values), ttlOf(values));
+      go("keys", { group, prefix, key: typedKey(values) });
+    },
+  }),
 });
 
 const edit = (group: string, key: Bytes, value: Value): Action => ({
   title: `Edit ${printable(key)}`,
   verb: "Save",
   fields: valueFields(value),
-  run: async (values) => {
-    const bytes = bytesOf(values);
-    const ttl = ttlOf(values);
-    const keepsExpiry = ttl === KEEP_TTL || (!ttl && !value.expiresAt);
-    if (bytes === value.bytes && keepsExpiry) return UNCHANGED;
-    return write(group, key, value, bytes, ttl);
-  },
+  run: guarded<Value, Values>({
+    ...about(group, () => key, value),
+    offers: ["overwrite", "create"],
+    write: async (base, values) => {
+      const bytes = bytesOf(values);
+      const ttl = ttlOf(values);
+      const keepsExpiry = ttl === KEEP_TTL || (!ttl && !value.expiresAt);
+      if (base === value && bytes === value.bytes && keepsExpiry) return UNCHANGED;
+      return write(group, key, base, bytes, ttl);
+    },
+  }),
 });
 
 const remove = (group: string, key: Bytes, value: Value): Action => ({
   title: `Delete ${printable(key)}`,
   plan: [`Its value of ${size(value.bytes.length)} is deleted, unless it has since changed.`],
   confirm: printable(key.split("/").findLast(Boolean) ?? key).slice(0, 40),
-  run: () => write(group, key, value),
+  run: guarded<Value, Values>({
+    ...about(group, () => key, value),
+    isSaved: (present) => present === null,
+    write: (base) => write(group, key, base),
+  }),
 });
 
 function hexDump(bytes: Bytes): string {
