@@ -78,7 +78,14 @@ std::string take_bytes(std::string_view name, const json::value& value, std::str
   return {};
 }
 
-std::string take_field(std::string_view name, const json::value& value, placement::Rule& rule) {
+struct RuleBody {
+  placement::Rule& rule;
+  std::string etag = {};
+};
+
+std::string take_field(std::string_view name, const json::value& value, RuleBody& body) {
+  placement::Rule& rule = body.rule;
+  if (name == "etag") return take(value, body.etag);
   if (name == "id") return take(value, rule.id);
   if (name == "priority") return take(value, rule.priority);
   if (name == "start" || name == "start_base64") return take_bytes(name, value, rule.start);
@@ -143,10 +150,13 @@ void put_key(json::object& out, const std::string& name, const std::string& key)
 
 }  // namespace
 
-std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule) {
+std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule,
+                            std::string* etag) {
   rule = placement::default_rule();
   rule.id = id;
-  if (std::string wrong = parse_placement_object(text, rule); !wrong.empty()) return wrong;
+  RuleBody body{rule};
+  if (std::string wrong = parse_placement_object(text, body); !wrong.empty()) return wrong;
+  if (etag != nullptr) *etag = std::move(body.etag);
   if (rule.id != id) return "\"id\" differs from the id in the path";
   for (std::string& label : rule.spread) {
     if (std::string wrong = trim_label(label); !wrong.empty()) return "\"spread\" " + wrong;
@@ -185,6 +195,7 @@ std::string rule_text(const placement::Rule& rule) {
     out["delimiter"] = rule.delimiter;
     out["depth"] = rule.depth;
   }
+  out["etag"] = auth::id_text(service::etag_of(rule));
   return json::serialize(out);
 }
 

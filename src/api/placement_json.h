@@ -10,8 +10,9 @@
 namespace multiraft::api {
 
 /// `id` is from the path; the body may repeat it. Fields that are left out have the values of the
-/// built-in default rule.
-std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule);
+/// built-in default rule. `etag` gets the field of that name, which rule_text() prints.
+std::string parse_rule_body(std::string_view id, std::string_view text, placement::Rule& rule,
+                            std::string* etag = nullptr);
 /// The body of PUT /v1/placement: either {"paused":true}, {"paused":false} or {"force":true}.
 struct PlacementChange {
   std::optional<bool> paused;

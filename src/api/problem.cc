@@ -252,6 +252,11 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "not_a_number" || error.reason == "overflow") {
     return make(422, error.reason, "The add is not possible", error.detail);
   }
+  if (error.reason == "precondition_failed") {
+    Problem problem = precondition_failed({});
+    problem.detail = error.detail;
+    return problem;
+  }
   if (error.reason == "outside_snapshot") return bad_request(error.detail);
   if (error.reason == service::kSnapshotExpired) {
     return make(410, error.reason, "The snapshot no longer exists", error.detail);

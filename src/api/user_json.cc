@@ -9,6 +9,7 @@
 #include "api/json_document.h"
 #include "api/text.h"
 #include "base/base64.h"
+#include "service/administration.h"
 
 namespace multiraft::api {
 namespace {
@@ -173,7 +174,8 @@ std::string grants_text(const std::vector<auth::Grant>& grants) {
 
 std::string user_text(const auth::User& user) {
   return "{\"name\":\"" + user.name + "\",\"grants\":" + grants_text(user.grants) +
-         ",\"tokens\":" + std::to_string(user.tokens.size()) + "}";
+         ",\"tokens\":" + std::to_string(user.tokens.size()) + ",\"etag\":\"" +
+         auth::id_text(service::etag_of(user)) + "\"}";
 }
 
 std::string token_text(const auth::Token& token, std::string_view secret) {

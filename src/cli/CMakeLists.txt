@@ -7,7 +7,7 @@ mr_module(cli COLD
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
           placement_commands.cc credentials.cc documents.cc security_commands.cc user_commands.cc
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
-          rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
+          rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc conditions.cc
           lock/guard_process.cc lock/lock_watch.cc lock/process_tree.cc lock/signals.cc
           rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
           expire_command.cc fence_commands.cc rollback_options.cc

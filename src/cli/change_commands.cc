@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "cli/conditions.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "cli/store_options.h"
@@ -68,10 +69,12 @@ Exit follow(Session& session, const std::string& id, bool is_started) {
 
 /// Sends a change and follows the operation until it ends, unless --no-wait is given.
 Exit change(Session& session, const Arguments& arguments, std::string method, std::string target,
-            const json::value& body = nullptr) {
+            const json::value& body = nullptr, std::vector<client::Field> fields = {}) {
   // Ask for the operation's id at once, so that it is known even if the connection breaks later.
   target += arguments.has("force") ? "?wait=0s&force=true" : "?wait=0s";
-  const Answer answer = session.call(make_request(std::move(method), std::move(target), body));
+  client::Request request = make_request(std::move(method), std::move(target), body);
+  request.fields.insert(request.fields.end(), fields.begin(), fields.end());
+  const Answer answer = session.call(std::move(request));
   if (!answer) return answer.exit;
   const std::string id = text_in(answer.json(), "operation");
   if (id.empty()) return Exit::kOk;  // Nothing had to change.
@@ -146,26 +149,49 @@ Exit run_group_set(Session& session, const Arguments& arguments) {
   const Result<json::object> store = read_store_options(session, arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 8GiB");
-  if (const Exit exit = check_quota_against_use(session, arguments); exit != Exit::kOk) return exit;
   const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
-  return session.call(make_request("PATCH", target, json::object{{"etcd", *store}})).exit;
+  constexpr int kAttemptsMax = 3;
+  for (int attempt = 1;; ++attempt) {
+    std::string etag;
+    const Exit checked = check_quota_against_use(session, arguments, etag);
+    if (checked != Exit::kOk) return checked;
+    client::Request request =
+        with_conditions(make_request("PATCH", target, json::object{{"etcd", *store}}), arguments);
+    // The check of the quota holds only for the settings that it has seen.
+    const bool guards_check = !etag.empty() && !arguments.has("if-match");
+    if (guards_check) request.fields.push_back(if_match_field(etag));
+    Result<client::Response> response = session.send_write(std::move(request));
+    if (guards_check && response && response->status == 412 && attempt < kAttemptsMax) continue;
+    return session.judge_write(std::move(response)).exit;
+  }
 }
 
 Exit run_group_delete(Session& session, const Arguments& arguments) {
   const std::string& group = arguments.text("GROUP");
+  const std::string target = "/v1/groups/" + client::percent_encode(group);
+  // Another group may get the number while the user thinks, or between the requests below.
+  std::vector<client::Field> same_group;
+  if (const std::string etag = text_in(session.peek(target), "etag"); !etag.empty()) {
+    same_group.push_back(if_match_field(etag));
+  }
+  const auto first_fields = arguments.has("yes") ? std::vector<client::Field>() : same_group;
   if (!session.is_confirmed(
           arguments,
           "Group " + group +
               " and all of its keys will be deleted on every node. This cannot be undone.")) {
     return Exit::kUsage;
   }
-  const std::string target = "/v1/groups/" + client::percent_encode(group);
-  if (arguments.has("no-wait")) return change(session, arguments, "DELETE", target);
+  if (arguments.has("no-wait")) {
+    return change(session, arguments, "DELETE", target, nullptr, first_fields);
+  }
   // Not followed to the end of the operation: dead members clear their disks when they return, and
   // nobody waits for that.
   for (bool begun = false;; begun = true) {
-    const Answer answer =
-        session.call(make_request("DELETE", target + "?" + session.wait_parameter()));
+    client::Request request = make_request("DELETE", target + "?" + session.wait_parameter());
+    request.fields = begun ? same_group : first_fields;
+    Result<client::Response> response = session.send_write(std::move(request));
+    if (begun && response && response->status == 412) return Exit::kOk;
+    const Answer answer = session.judge_write(std::move(response));
     if (begun && answer.exit == Exit::kNotFound) return Exit::kOk;
     if (!answer || answer.response.status != 202) return answer.exit;
     session.show_progress("the members are deleting their data");
@@ -295,7 +321,7 @@ std::vector<Command> change_commands() {
       {"group set",
        "Changes the settings of an etcd store.",
        {kGroup},
-       store_options(),
+       store_options({{"if-match", "ETAG", "only if `group show` still prints this ETag"}}),
        run_group_set,
        kUsesCluster,
        {needs("force", {"quota-bytes"})}},

@@ -57,6 +57,7 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
   const json::value group = answer.json();
   session.show_card({{"group", "id"},
                      {"kind", "kind"},
+                     {"etag", "etag"},
                      {"leader", "leader"},
                      {"role here", "role"},
                      {"term", "term"},

@@ -12,6 +12,7 @@
 #include "base/base64.h"
 #include "base/limits.h"
 #include "cli/change_printer.h"
+#include "cli/conditions.h"
 #include "cli/input.h"
 #include "cli/key_request.h"
 #include "cli/rows/transfer.h"
@@ -30,14 +31,6 @@ const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
 const OptionSpec kIfMatch = {"if-match", "ETAG",
                              "only if the key has this ETag; * matches any existing key"};
-
-/// Makes a header field from --if-match: an ETag as it is printed, with or without quotes.
-void add_if_match(client::Request& request, const Arguments& arguments) {
-  if (!arguments.has("if-match")) return;
-  const std::string& etag = arguments.text("if-match");
-  request.fields.push_back(
-      {"If-Match", etag == "*" || etag.starts_with('"') ? etag : "\"" + etag + "\""});
-}
 
 std::string without_quotes(std::string_view etag) {
   if (etag.size() >= 2 && etag.front() == '"') etag = etag.substr(1, etag.size() - 2);
@@ -110,9 +103,7 @@ Exit run_put(Session& session, const Arguments& arguments) {
     request.body = std::move(*input);
   }
   if (arguments.has("ttl")) add_parameter(request.target, "ttl", arguments.text("ttl"));
-  add_if_match(request, arguments);
-  if (arguments.has("if-none-match")) request.fields.push_back({"If-None-Match", "*"});
-  const Answer answer = write_once(session, std::move(request));
+  const Answer answer = write_once(session, with_conditions(std::move(request), arguments));
   if (answer) {
     session.show("", json::object{{"etag", without_quotes(answer.response.field("ETag"))}});
   }
@@ -156,8 +147,7 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
 Exit run_del(Session& session, const Arguments& arguments) {
   if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
   client::Request request = key_request("DELETE", session, arguments);
-  add_if_match(request, arguments);
-  const Answer answer = write_once(session, std::move(request));
+  const Answer answer = write_once(session, with_conditions(std::move(request), arguments));
   if (answer) {
     session.show("", json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }

@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/typed_text.h"
+#include "cli/conditions.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -67,7 +68,8 @@ Exit run_rule_list(Session& session, const Arguments&) {
                             {"CONSTRAINTS", "constraints"},
                             {"SPREAD", "spread"},
                             {"ISOLATION", "isolation"},
-                            {"LEADERS", "leaders"}},
+                            {"LEADERS", "leaders"},
+                            {"ETAG", "etag"}},
                            session.get("/v1/placement/rules"), "rules");
 }
 
@@ -100,17 +102,20 @@ Exit run_rule_set(Session& session, const Arguments& arguments) {
   for (const std::string name : {"isolation", "delimiter"}) {
     if (arguments.has(name)) rule[name] = arguments.text(name);
   }
-  return put(session, rule_target(arguments), rule);
+  return session.call(with_conditions(make_request("PUT", rule_target(arguments), rule), arguments))
+      .exit;
 }
 
 Exit run_rule_remove(Session& session, const Arguments& arguments) {
-  return session.call(make_request("DELETE", rule_target(arguments))).exit;
+  return session.call(with_conditions(make_request("DELETE", rule_target(arguments)), arguments))
+      .exit;
 }
 
 }  // namespace
 
 std::vector<Command> placement_commands() {
   const ArgumentSpec id = {"ID", "the name of the rule"};
+  const OptionSpec if_match = {"if-match", "ETAG", "only if `rule list` still prints this ETag"};
   return {
       {"placement status",
        "Shows how ranges are distributed, and why.",
@@ -150,10 +155,12 @@ std::vector<Command> placement_commands() {
         {"isolation", "LABEL", "two replicas never have the same value of this label"},
         {"leaders", "LIST", "labels of the nodes that should lead"},
         {"delimiter", "TEXT", "the delimiter between the parts of a key"},
-        {"depth", "N", "keys that share this many parts stay in one range"}},
+        {"depth", "N", "keys that share this many parts stay in one range"},
+        if_match,
+        {"if-none-match", "", "only if the rule does not exist"}},
        run_rule_set,
        kUsesCluster},
-      {"rule remove", "Removes a placement rule.", {id}, {}, run_rule_remove, kUsesCluster},
+      {"rule remove", "Removes a placement rule.", {id}, {if_match}, run_rule_remove, kUsesCluster},
   };
 }
 

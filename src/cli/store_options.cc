@@ -87,13 +87,14 @@ Result<json::object> read_store_options(Session& session, const Arguments& argum
   return store;
 }
 
-Exit check_quota_against_use(Session& session, const Arguments& arguments) {
+Exit check_quota_against_use(Session& session, const Arguments& arguments, std::string& etag) {
   const uint64_t quota = parse_number(arguments.text("quota-bytes")).value_or(0);
   if (quota == 0 || arguments.has("force")) return Exit::kOk;
   const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
   const Answer answer = session.get(target);
   if (!answer) return answer.exit;
   const json::value group = answer.json();
+  etag = text_in(group, "etag");
   // A higher quota is never wrong. The server itself refuses a group that is not a store.
   if (quota >= store_number(group, "quota_bytes").value_or(0)) return Exit::kOk;
   // Only members know the size, and one that lags behind reports an old one.

@@ -15,7 +15,8 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more = {});
 /// The given ones as the field "etcd" of a request. The error and any warning are for the user.
 Result<boost::json::object> read_store_options(Session& session, const Arguments& arguments);
 /// Refuses a --quota-bytes that would stop the writes of an existing store, unless it is forced.
-Exit check_quota_against_use(Session& session, const Arguments& arguments);
+/// Sets `etag` to that of the store, if it has read one.
+Exit check_quota_against_use(Session& session, const Arguments& arguments, std::string& etag);
 
 /// Prints the endpoints of a store in one line, as etcd's clients take them.
 Exit show_endpoints(Session& session, const std::string& group);

@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "base/typed_text.h"
+#include "cli/conditions.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -77,8 +78,9 @@ Exit run_whoami(Session& session, const Arguments&) {
 }
 
 Exit run_user_show(Session& session, const Arguments& arguments) {
-  return show_with_grants(session, session.get(user_target(arguments)),
-                          {{"user", "name"}, {"grants", "grants"}, {"tokens", "tokens"}});
+  return show_with_grants(
+      session, session.get(user_target(arguments)),
+      {{"user", "name"}, {"grants", "grants"}, {"tokens", "tokens"}, {"etag", "etag"}});
 }
 
 Exit run_user_list(Session& session, const Arguments&) {
@@ -100,11 +102,13 @@ Exit run_user_set(Session& session, const Arguments& arguments) {
     grants.push_back(std::move(*grant));
   }
   const json::object body{{"grants", std::move(grants)}};
-  return session.call(make_request("PUT", user_target(arguments), body)).exit;
+  return session.call(with_conditions(make_request("PUT", user_target(arguments), body), arguments))
+      .exit;
 }
 
 Exit run_user_remove(Session& session, const Arguments& arguments) {
-  return session.call(make_request("DELETE", user_target(arguments))).exit;
+  return session.call(with_conditions(make_request("DELETE", user_target(arguments)), arguments))
+      .exit;
 }
 
 Exit run_token_create(Session& session, const Arguments& arguments) {
@@ -144,6 +148,7 @@ Exit run_token_revoke(Session& session, const Arguments& arguments) {
 
 std::vector<Command> user_commands() {
   const ArgumentSpec user = {"USER", "the name of the user"};
+  const OptionSpec if_match = {"if-match", "ETAG", "only if `user show` still prints this ETag"};
   return {
       {"user list", "Lists the users and their grants.", {}, {}, run_user_list, kShowsCluster},
       {"user show", "Shows one user.", {user}, {}, run_user_show, kShowsCluster},
@@ -153,10 +158,15 @@ std::vector<Command> user_commands() {
         {"GRANTS",
          "separated by commas: monitor, operator, backup, admin, reader:GROUP[:PREFIX] or "
          "writer:GROUP[:PREFIX], where GROUP is a number, sharded or *"}},
-       {},
+       {if_match, {"if-none-match", "", "only if the user does not exist"}},
        run_user_set,
        kUsesCluster},
-      {"user remove", "Removes a user and its tokens.", {user}, {}, run_user_remove, kUsesCluster},
+      {"user remove",
+       "Removes a user and its tokens.",
+       {user},
+       {if_match},
+       run_user_remove,
+       kUsesCluster},
       {"token create",
        "Creates a token and prints it. It cannot be shown again.",
        {user},

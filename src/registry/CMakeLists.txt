@@ -1,5 +1,5 @@
 mr_module(registry COLD
-  PUBLIC codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
+  PUBLIC precondition.h codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
          targets.h types.h view.h key_table.h recovery_marks.h restore.h node_choice.h lost_disks.h
          feed.h backup.h skipped_serials.h successors.h epoch.h fence.h single_voter.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
@@ -8,7 +8,7 @@ mr_module(registry COLD
           registry_restores.cc former_ports.cc lost_disks.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc registry_feeds.cc registry_backups.cc
-          codec_feeds.cc digests.cc
+          codec_feeds.cc digests.cc precondition.cc
           key_table.cc registry_keys.cc node_choice.cc registry_zones.cc registry_requesters.cc
           successors.cc registry_successors.cc registry_epochs.cc registry_fences.cc
   DEPS mr_auth mr_placement mr_base absl::flat_hash_map)
@@ -18,6 +18,7 @@ mr_test(registry_test
           registry_operations_test.cc targets_test.cc registry_restores_test.cc lost_disks_test.cc
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
+          precondition_test.cc
           registry_keys_test.cc registry_zones_test.cc registry_requesters_test.cc
           registry_feeds_test.cc registry_backups_test.cc registry_successors_test.cc
           single_voter_test.cc

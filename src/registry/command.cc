@@ -64,6 +64,11 @@ struct CommandFields {
     io(field);
     io.require(field != T{});
   }
+  void last(Precondition& precondition) {
+    if (!continues(precondition.kind != Precondition::Kind::kNone)) return;
+    io(precondition);
+    io.require(precondition.kind != Precondition::Kind::kNone);
+  }
   void operator()(Bootstrap& c) {
     io(c.cluster, c.node, c.uuid, c.raft_address, c.api_address, c.initial_group, c.versions);
   }
@@ -99,7 +104,10 @@ struct CommandFields {
     for (NewGroup& group : c.groups) io(group.is_managed);
     io.require(has_managed_groups(c));
   }
-  void operator()(DeleteGroup& c) { io(c.group, c.now_ms); }
+  void operator()(DeleteGroup& c) {
+    io(c.group, c.now_ms);
+    last(c.precondition);
+  }
   void operator()(ReplicasDestroyed& c) { io(c.replicas); }
   void operator()(ChangeMembers& c) { io(c.group, c.whole, c.node_stays, c.members, c.now_ms); }
   void operator()(RemoveNode& c) { io(c.node, c.successors, c.now_ms); }
@@ -118,8 +126,14 @@ struct CommandFields {
     unless_default(c.keeps_takeovers);
   }
   void operator()(LearnGroups& c) { io(c.groups); }
-  void operator()(PutRule& c) { io(c.rule); }
-  void operator()(DeleteRule& c) { io(c.id); }
+  void operator()(PutRule& c) {
+    io(c.rule);
+    last(c.precondition);
+  }
+  void operator()(DeleteRule& c) {
+    io(c.id);
+    last(c.precondition);
+  }
   void operator()(PausePlacement& c) { io(c.paused); }
   void operator()(PlaceReplicas& c) { io(c.group, c.expected, c.changes, c.now_ms); }
   void operator()(MergeRanges& c) {
@@ -139,16 +153,26 @@ struct CommandFields {
   void operator()(RecordCopy& c) { io(c.group, c.node); }
   void operator()(GiveUpNodes& c) { io(c.nodes, c.successors); }
   void operator()(FillGap& c) { io(c.start, c.end, c.lost, c.lost_version, c.heir, c.nodes); }
-  void operator()(PutUser& c) { io(c.name, c.grants); }
-  void operator()(DeleteUser& c) { io(c.name); }
+  void operator()(PutUser& c) {
+    io(c.name, c.grants);
+    last(c.precondition);
+  }
+  void operator()(DeleteUser& c) {
+    io(c.name);
+    last(c.precondition);
+  }
   void operator()(AddToken& c) { io(c.user, c.token); }
   void operator()(RevokeToken& c) { io(c.user, c.id); }
   void operator()(ChangeStore& c) {
     io(c.group, c.change.port, c.change.quota_bytes, c.change.compact_after_s, c.change.progress_s,
        c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
-    if (!continues(c.change.snapshot_format.has_value())) return;
+    const auto has_more = [&c] {
+      return c.change.snapshot_format || c.precondition.kind != Precondition::Kind::kNone;
+    };
+    if (!continues(has_more())) return;
     io(c.change.snapshot_format);
-    io.require(c.change.snapshot_format.has_value());
+    last(c.precondition);
+    io.require(has_more());
   }
   void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
   void operator()(RevokeKey& c) { io(c.revocation); }
@@ -257,6 +281,7 @@ Status status_of(RegistryCode code, const std::string& text) {
     case RegistryCode::kWrongHead:
     case RegistryCode::kFenceOverlaps:
     case RegistryCode::kFenceTakenOver:
+    case RegistryCode::kPreconditionFailed:
       return {StatusCode::kConflict, text};
     case RegistryCode::kExhausted:
       // Not kOverloaded, because a retry does not help until something else has changed.
@@ -276,6 +301,7 @@ bool is_denial(const Status& status) {
 }
 
 uint32_t version_needed(const RegistryCommand& command) {
+  if (precondition_of(command)) return version_of(Feature::kConditionalChanges);
   const auto* creation = std::get_if<CreateGroups>(&command);
   const auto* update = std::get_if<ChangeStore>(&command);
   if (update && update->change.snapshot_format) return version_of(Feature::kEtcdSnapshots);

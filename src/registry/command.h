@@ -20,6 +20,7 @@
 #include "registry/fence.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
+#include "registry/precondition.h"
 #include "registry/restore.h"
 #include "registry/types.h"
 
@@ -176,6 +177,7 @@ struct CreateGroups {
 struct DeleteGroup {
   GroupId group;
   uint64_t now_ms = 0;  ///< For OperationRecord::started_ms; also below.
+  Precondition precondition = {};
   friend bool operator==(const DeleteGroup&, const DeleteGroup&) = default;
 };
 
@@ -305,11 +307,13 @@ struct LearnGroups {
 /// Adds a placement rule, or replaces the one with the same id.
 struct PutRule {
   placement::Rule rule;
+  Precondition precondition = {};
   friend bool operator==(const PutRule&, const PutRule&) = default;
 };
 
 struct DeleteRule {
   std::string id;
+  Precondition precondition = {};
   friend bool operator==(const DeleteRule&, const DeleteRule&) = default;
 };
 
@@ -436,12 +440,14 @@ struct FillGap {
 struct PutUser {
   std::string name;
   std::vector<auth::Grant> grants;
+  Precondition precondition = {};
   friend bool operator==(const PutUser&, const PutUser&) = default;
 };
 
 /// Removes a user with all its tokens.
 struct DeleteUser {
   std::string name;
+  Precondition precondition = {};
   friend bool operator==(const DeleteUser&, const DeleteUser&) = default;
 };
 
@@ -463,6 +469,7 @@ struct RevokeToken {
 struct ChangeStore {
   GroupId group;
   StoreChange change;
+  Precondition precondition = {};
   friend bool operator==(const ChangeStore&, const ChangeStore&) = default;
 };
 
@@ -588,8 +595,9 @@ enum class RegistryCode : uint64_t {
   kFenceOverlaps = 11,
   kFenceTakenOver = 12,
   kWrongHead = 13,  ///< See BackupCheckReport::previous_head.
+  kPreconditionFailed = 14,
 };
-constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kWrongHead; }
+constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kPreconditionFailed; }
 
 /// The result for one group of CreateGroups.
 struct NewGroupOutcome {

@@ -67,6 +67,9 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   if (const auto* report = std::get_if<ReportBackup>(&command)) return run(*report);
   if (const auto* event = std::get_if<NoteBackupEvent>(&command)) return run(*event);
   if (const auto* deletion = std::get_if<DeleteBackup>(&command)) return run(*deletion);
+  if (std::string why = unmet_precondition(*view_, command); !why.empty()) {
+    return refuse(RegistryCode::kPreconditionFailed, std::move(why));
+  }
   const auto nodes_before = view_->nodes_;
   const auto before = can_shrink_groups(command) ? std::make_unique<RegistryView>(*view_) : nullptr;
   std::optional<GroupId> changed;  // The group that the command names, if it is about a single one.
@@ -84,6 +87,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   follow_operations(changed);
   rewind_restore(command);
   interrupt_fences(command);
+  withdraw_orphaned_grants(command);
   edit().version_ = LogIndex(new_version());
   return outcome;
 }

@@ -131,6 +131,8 @@ class Registry {
   RegistryOutcome run(const RevokeToken& command);
   /// Makes `users` the table of the registry, if `user` can be put into it.
   RegistryOutcome store_user(auth::UserTable users, auth::User user);
+  /// After each command: removes the grants for groups that no longer exist.
+  void withdraw_orphaned_grants(const RegistryCommand& command);
 
   // -- registry_keys.cc
   RegistryOutcome run(const RevokeKey& command);

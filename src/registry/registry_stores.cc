@@ -35,9 +35,7 @@ RegistryOutcome Registry::run(const ChangeStore& c) {
                     " is not an etcd store: a group becomes one only when it is created");
   }
   GroupRecord group = *found;
-  c.change.apply_to(group.store->settings);
-  if (c.change.ends_restoration) group.store->restoring = false;
-  if (c.change.snapshot_format) group.store->snapshot_format = *c.change.snapshot_format;
+  c.change.apply_to(*group.store);
   if (group == *found) return nothing_to_do();
   MR_RETURN_IF_ERROR(judge_store(c.group, group.store->settings));
   group.store->version = new_lasting_version();

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -17,7 +18,32 @@ auth::User without_expired(auth::User user, uint64_t now_ms) {
   return user;
 }
 
+bool is_orphaned(const RegistryView& view, const auth::Grant& grant) {
+  return has_feature(view.cluster_version(), Feature::kGrantsEndWithGroups) &&
+         grant.scope == auth::Scope::kGroup && !view.group(grant.group);
+}
+
 }  // namespace
+
+void Registry::withdraw_orphaned_grants(const RegistryCommand& command) {
+  // A new cluster version removes the grants that earlier deletions have left behind.
+  if (!std::holds_alternative<DeleteGroup>(command) &&
+      !std::holds_alternative<RestoreRegistry>(command) &&
+      !std::holds_alternative<RaiseClusterVersion>(command)) {
+    return;
+  }
+  const auto has_no_group = [this](const auth::Grant& grant) { return is_orphaned(*view_, grant); };
+  std::shared_ptr<auth::UserTable> users;
+  for (const auto& user : view_->users()->users()) {
+    if (std::ranges::none_of(user->grants, has_no_group)) continue;
+    auth::User rest = *user;
+    std::erase_if(rest.grants, has_no_group);
+    if (!users) users = std::make_shared<auth::UserTable>(*view_->users());
+    // A user that only loses grants always fits.
+    (void)users->put(std::move(rest));
+  }
+  if (users) edit().users_ = std::move(users);
+}
 
 RegistryOutcome Registry::store_user(auth::UserTable users, auth::User user) {
   if (const Status status = users.put(std::move(user)); !status) {
@@ -30,6 +56,12 @@ RegistryOutcome Registry::store_user(auth::UserTable users, auth::User user) {
 
 RegistryOutcome Registry::run(const PutUser& c) {
   if (view_->empty()) return no_cluster();
+  for (const auth::Grant& grant : c.grants) {
+    if (!auth::validate(grant) || !is_orphaned(*view_, grant)) continue;
+    return conflict(group_text(grant.group) +
+                    " does not exist, and a grant for it would apply to whichever group gets that "
+                    "number: create the group first, or leave the grant out");
+  }
   auth::User user{c.name, c.grants};
   if (const auto former = view_->users()->find(c.name)) {
     if (former->grants == c.grants) return nothing_to_do();

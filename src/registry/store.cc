@@ -11,6 +11,12 @@ void StoreChange::apply_to(StoreSettings& settings) const {
   settings.requests_per_s = requests_per_s.value_or(settings.requests_per_s);
 }
 
+void StoreChange::apply_to(StoreRecord& store) const {
+  apply_to(store.settings);
+  if (ends_restoration) store.restoring = false;
+  store.snapshot_format = snapshot_format.value_or(store.snapshot_format);
+}
+
 std::string fault_of(const StoreSettings& settings) {
   struct Number {
     const char* name;

@@ -63,6 +63,7 @@ struct StoreChange {
   std::optional<SnapshotFormat> snapshot_format = {};
 
   void apply_to(StoreSettings& settings) const;
+  void apply_to(StoreRecord& store) const;
   friend bool operator==(const StoreChange&, const StoreChange&) = default;
 };
 

@@ -96,6 +96,7 @@ struct Group {
   static constexpr std::string_view kSchema = "Group";
   uint64_t id = 0;
   std::string kind{};
+  std::optional<std::string> etag{};
   std::optional<Store> etcd{};
   std::optional<uint64_t> target_voters{};
   bool hosted = false;
@@ -115,6 +116,9 @@ struct Group {
   static void fields(auto& io, auto& self) {
     io(kGroup, "id", self.id);
     io(one_of("'explicit' 'range' 'etcd'"), "kind", self.kind);
+    io(kText, "etag", self.etag,
+       "For If-Match, in double quotes. It covers the identity of an explicit group, and the "
+       "settings of its store");
     io(kObject, "etcd", self.etcd);
     io(kCount, "target_voters", self.target_voters,
        "The number of voters that the group should have");

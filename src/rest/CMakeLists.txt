@@ -9,7 +9,7 @@ mr_module(rest
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc routes/schema.cc routes/response_schemas.cc
           console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
-          answers.cc charged_text.cc safeguards.cc time_limits.cc
+          answers.cc charged_text.cc preconditions.cc safeguards.cc time_limits.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
           access/user_handler.cc access/confirmation.cc
           access/revocation_handler.cc

@@ -12,6 +12,7 @@
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/operation_text.h"
+#include "rest/preconditions.h"
 #include "service/authorization.h"
 
 namespace multiraft::rest {
@@ -109,6 +110,17 @@ AfterChange then_describe(GroupId group, std::string (*text_of)(const service::G
   return [group, text_of](http::ExchangePtr exchange, const service::ChangeAnswer&) {
     service::Service& service = context_of(*exchange).service;
     service.group_info(group, json_if_ok(std::move(exchange), text_of));
+  };
+}
+
+AfterChange then_changed_group(GroupId group) {
+  return [group](http::ExchangePtr exchange, const service::ChangeAnswer&) {
+    const auto describe = [](http::ExchangePtr waiting, const service::GroupInfo& info) {
+      if (info.etag) add_record_etag(*waiting, *info.etag);
+      send_json(*waiting, group_text(info));
+    };
+    service::Service& service = context_of(*exchange).service;
+    service.group_info(group, if_ok(std::move(exchange), describe));
   };
 }
 
@@ -214,19 +226,22 @@ void create_groups(Call& call) {
 
 void change_store(Call& call) {
   service::ChangeStore request{call.path.group, {}};
+  if (!take_precondition(call, request.precondition)) return;
   std::string wrong = api::parse_store_change_body(call.body, request.change);
   if (wrong.empty() && request.change.client_ca) {
     wrong = judge_client_ca(*request.change.client_ca, call.context);
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   if (!allows_effect_of_cas(call, request.change.client_ca.value_or(""), request.group)) return;
-  AfterChange then = then_describe(call.path.group, group_text);
+  AfterChange then = then_changed_group(call.path.group);
   if (request.change.client_ca) then = once_confirmed(std::move(then));
   start_change(call, std::move(request), std::move(then));
 }
 
 void delete_group(Call& call) {
-  start_change(call, service::DeleteGroup{call.path.group}, then_no_content);
+  service::DeleteGroup deletion{call.path.group};
+  if (!take_precondition(call, deletion.precondition)) return;
+  start_change(call, std::move(deletion), then_no_content);
 }
 
 void change_members(Call& call) {

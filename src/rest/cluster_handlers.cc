@@ -10,6 +10,7 @@
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/openapi.h"
+#include "rest/preconditions.h"
 
 namespace multiraft::rest {
 namespace {
@@ -41,6 +42,7 @@ void on_v1_members(http::Exchange& exchange, const service::GroupInfo& group) {
 }
 
 void on_group(http::Exchange& exchange, const service::GroupInfo& group) {
+  if (group.etag) add_record_etag(exchange, *group.etag);
   fill_text(exchange, kJsonType, group_text(group));
 }
 

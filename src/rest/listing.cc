@@ -124,6 +124,7 @@ responses::Group group_response(const service::GroupInfo& group) {
                        .state = std::string(group.state),
                        .leader = nullable_node(group.leader),
                        .members = members_response(group.members)};
+  if (group.etag) out.etag = auth::id_text(*group.etag);
   if (group.store) out.etcd = store_response(group);
   if (group.target_voters != 0) out.target_voters = group.target_voters;
   if (group.hosted) {

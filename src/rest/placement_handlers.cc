@@ -7,6 +7,7 @@
 #include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
+#include "rest/preconditions.h"
 
 namespace multiraft::rest {
 namespace {
@@ -15,6 +16,11 @@ AfterChange then_line(std::string json) {
   return [json = std::move(json)](http::ExchangePtr changed, const service::ChangeAnswer&) {
     send_json(*changed, json + "\n");
   };
+}
+
+void send_rule(http::Exchange& exchange, const placement::Rule& rule) {
+  add_record_etag(exchange, service::etag_of(rule));
+  send_json(exchange, api::rule_text(rule) + "\n");
 }
 
 }  // namespace
@@ -58,7 +64,7 @@ void show_rule(Call& call) {
           const std::shared_ptr<const placement::RuleSet>& rules) {
         if (exchange->is_abandoned()) return;
         for (const placement::Rule& each : rules->all()) {
-          if (each.id == id) return send_json(*exchange, api::rule_text(each) + "\n");
+          if (each.id == id) return send_rule(*exchange, each);
         }
         send_error(*exchange,
                    {StatusCode::kNotFound, "there is no rule with this id", {}, "no_such_rule"});
@@ -66,16 +72,24 @@ void show_rule(Call& call) {
 }
 
 void delete_rule(Call& call) {
-  start_change(call, service::DeleteRule{std::string(call.path.name)}, then_no_content);
+  service::DeleteRule deletion{std::string(call.path.name)};
+  if (!take_precondition(call, deletion.precondition)) return;
+  start_change(call, std::move(deletion), then_no_content);
 }
 
 void put_rule(Call& call) {
   const std::string id(call.path.name);
   service::PutRule put;
-  if (std::string wrong = api::parse_rule_body(id, call.body, put.rule); !wrong.empty()) {
+  std::string etag;
+  if (std::string wrong = api::parse_rule_body(id, call.body, put.rule, &etag); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
   }
-  start_change(call, put, then_line(api::rule_text(put.rule)));
+  // A client that sends back the rule that it has read is protected without knowing of ETags.
+  if (!take_precondition(call, put.precondition, etag)) return;
+  start_change(call, put,
+               [rule = put.rule](http::ExchangePtr changed, const service::ChangeAnswer&) {
+                 send_rule(*changed, rule);
+               });
 }
 
 void move_replica(Call& call) {

@@ -51,14 +51,14 @@ std::optional<api::Problem> unobeyed_safeguard(const Route& route, const http::R
   const bool has_conditions = !head.if_match.empty() || !head.if_none_match.empty();
   if (has_conditions && !route.takes_conditions() && !is_read_whose_conditions_hold(head)) {
     return api::bad_request(
-        "If-Match and If-None-Match are only for requests about one key, because nothing else has "
-        "an ETag; a transaction takes its conditions in \"compare\"");
+        "If-Match and If-None-Match are only for requests about one key, and for changes of a "
+        "user, a rule or a group; a transaction takes its conditions in \"compare\"");
   }
   if (is_safe(head.method)) return std::nullopt;
   if (head.has_date_condition) {
     return api::bad_request(
         "If-Unmodified-Since cannot be checked, because the times of writes are not stored: send "
-        "the ETag of the key in If-Match");
+        "the ETag in If-Match");
   }
   if (head.idempotency_key && !is_safe_to_repeat(route)) {
     return api::bad_request(

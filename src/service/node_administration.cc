@@ -187,6 +187,10 @@ void NodeAdministration::change_authorized(const Caller& caller, Change change,
 
 void NodeAdministration::start(registry::RegistryCommand command, const ChangeOptions& options,
                                Started done) {
+  if (registry::precondition_of(command) &&
+      registry::version_needed(command) > context_.controller->view()->cluster_version()) {
+    return start_after_local_check(std::move(command), options, std::move(done));
+  }
   const auto* removal = std::get_if<RemoveNode>(&command);
   if (!removal || options.force || context_.controller->view()->rules().empty()) {
     return context_.controller->change(std::move(command), options, executor_, std::move(done));

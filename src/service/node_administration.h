@@ -64,6 +64,9 @@ class NodeAdministration final : public Administration {
   void change_authorized(const Caller& caller, Change change, const ChangeOptions& options,
                          Callback<void(Reply<ChangeAnswer>)> done);
   void start(registry::RegistryCommand command, const ChangeOptions& options, Started done);
+  /// For a cluster whose registry cannot check preconditions yet (node_preconditions.cc).
+  void start_after_local_check(registry::RegistryCommand command, const ChangeOptions& options,
+                               Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
   std::optional<Error> check_backup_limit() const;
   void check_stop_with(StopRequest request, nodes::FreshReports reports,

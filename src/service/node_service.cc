@@ -94,6 +94,7 @@ GroupInfo NodeService::describe(const registry::RegistryView& view, GroupId id) 
     }
   }
   info.target_voters = registry::target_voters(view, *group);
+  info.etag = registry::etag_of(*group);
   info.store = group->store;
   if (info.store) context_.describe_store(info);
   return info;

@@ -199,6 +199,7 @@ struct GroupInfo {
   uint64_t age_ms = 0;
   /// The members according to the registry, if `members` are those that the replica here knows.
   std::vector<MemberInfo> registered;
+  std::optional<uint64_t> etag;                ///< See registry::etag_of().
   std::optional<registry::StoreRecord> store;  ///< If it speaks the etcd v3 API.
   std::vector<std::string> endpoints;          ///< The URLs of that store at its members.
   /// Of that store, as far as the replica here has applied it.

@@ -34,7 +34,11 @@ def layout_of(node: Node) -> Json:
     return {
         "groups": [[group.id, list(group.voters)] for group in read_groups(node)],
         "ranges": [[r.id, r.start.hex(), r.end.hex()] for r in read_ranges(node)],
-        "rules": get_json(node, "/v1/placement/rules")["rules"],
+        # Older releases have recorded their rules without ETags.
+        "rules": [
+            {name: value for name, value in rule.items() if name != "etag"}
+            for rule in get_json(node, "/v1/placement/rules")["rules"]
+        ],
     }
 
 

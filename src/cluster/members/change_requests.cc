@@ -24,6 +24,7 @@ constexpr int64_t kProposalNs = 10 * env::kSecond;
 
 std::string_view reason_of(registry::RegistryCode code) {
   if (code == registry::RegistryCode::kMerging) return "merging";
+  if (code == registry::RegistryCode::kPreconditionFailed) return "precondition_failed";
   if (code == registry::RegistryCode::kWrongLocation) return "wrong_location";
   if (code == registry::RegistryCode::kWrongEpoch) return "wrong_epoch";
   if (code == registry::RegistryCode::kWrongHead) return "wrong_head";

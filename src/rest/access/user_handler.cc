@@ -8,6 +8,7 @@
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
+#include "rest/preconditions.h"
 
 namespace multiraft::rest {
 namespace {
@@ -20,10 +21,15 @@ void send_private(http::Exchange& exchange, std::string json, uint16_t status = 
   exchange.finish();
 }
 
-std::string token_list_text(const auth::User& user) {
+void send_user(http::Exchange& exchange, const auth::User& user) {
+  add_record_etag(exchange, service::etag_of(user));
+  send_json(exchange, api::user_text(user) + "\n");
+}
+
+void send_tokens(http::Exchange& exchange, const auth::User& user) {
   std::string text = "{\"tokens\":[";
   for (const auth::Token& token : user.tokens) append_to_list(text, api::token_text(token));
-  return std::move(text) + "]}";
+  send_private(exchange, std::move(text) + "]}");
 }
 
 constexpr const char* kNotATokenId = "the id of a token must have 16 hexadecimal digits";
@@ -57,12 +63,12 @@ void restrict_users(Call& call, service::Change change, AfterChange then) {
                             if_ok(std::move(call.exchange), once_confirmed(std::move(then))));
 }
 
-/// Answers with what `text_of` makes of the user in the path.
-void describe_user(Call& call, std::string (*text_of)(const auth::User&)) {
+/// Lets `send` respond with the user in the path.
+void describe_user(Call& call, void (*send)(http::Exchange&, const auth::User&)) {
   std::string name;
   if (!take_name(call, name)) return;
-  const auto describe = [name, text_of](http::ExchangePtr exchange, const service::Users& users) {
-    if (const auto user = users->find(name)) return send_private(*exchange, text_of(*user));
+  const auto describe = [name, send](http::ExchangePtr exchange, const service::Users& users) {
+    if (const auto user = users->find(name)) return send(*exchange, *user);
     send_error(*exchange, {StatusCode::kNotFound, "there is no user " + name, {}, "no_such_user"});
   };
   call.context.admin.list_users(call.caller, if_ok(std::move(call.exchange), describe));
@@ -91,11 +97,11 @@ void list_users(Call& call) {
   call.context.admin.list_users(call.caller, if_ok(std::move(call.exchange), list));
 }
 
-void show_user(Call& call) { describe_user(call, api::user_text); }
+void show_user(Call& call) { describe_user(call, send_user); }
 
 void put_user(Call& call) {
   service::PutUser put;
-  if (!take_name(call, put.name)) return;
+  if (!take_name(call, put.name) || !take_precondition(call, put.precondition)) return;
   if (std::string wrong = api::parse_user_body(call.body, put.grants); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
   }
@@ -104,18 +110,19 @@ void put_user(Call& call) {
     auth::User user{put.name, put.grants};
     const service::Users users = context_of(*exchange).admin.known_users();
     if (const auto known = users ? users->find(put.name) : nullptr) user.tokens = known->tokens;
-    send_private(*exchange, api::user_text(user));
+    send_user(*exchange, user);
   });
 }
 
 void delete_user(Call& call) {
   service::DeleteUser deletion;
-  if (take_name(call, deletion.name)) restrict_users(call, std::move(deletion), then_no_content);
+  if (!take_name(call, deletion.name) || !take_precondition(call, deletion.precondition)) return;
+  restrict_users(call, std::move(deletion), then_no_content);
 }
 
 // -- Tokens.
 
-void list_tokens(Call& call) { describe_user(call, token_list_text); }
+void list_tokens(Call& call) { describe_user(call, send_tokens); }
 
 void create_token(Call& call) {
   service::AddToken add;

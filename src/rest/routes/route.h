@@ -104,6 +104,7 @@ enum class Guard : uint8_t {
   /// Like kRepeatable, for a POST that only serves to read. Its outcome is never unknown.
   kRead,
   kIdempotencyKey,  ///< It is remembered with the answer.
+  kRecord,          ///< If-Match and If-None-Match, for a change of a user, rule or group.
   kOneKey,          ///< If-Match and If-None-Match; in a write also Idempotency-Key.
 };
 
@@ -126,7 +127,7 @@ struct Route {
   Guard guard = Guard::kNone;
 
   bool only_reads() const { return http::is_safe(method) || guard == Guard::kRead; }
-  bool takes_conditions() const { return guard == Guard::kOneKey; }
+  bool takes_conditions() const { return guard == Guard::kOneKey || guard == Guard::kRecord; }
   bool remembers_idempotency_key() const {
     return guard == Guard::kIdempotencyKey || (guard == Guard::kOneKey && !http::is_safe(method));
   }
