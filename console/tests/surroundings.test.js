@@ -16,7 +16,7 @@ describe("surroundings", () => {
     browser = await startBrowser();
   });
   after(() => Promise.all([browser.close(), cluster.close()]));
-  beforeEach(() => node.ask("DELETE", "/v1/kv?prefix="));
+  beforeEach(() => node.ask("DELETE", "/v1/kv?start=%00"));
 
   const stored = async () =>
     (await node.ask("GET", "/v1/kv")).items.map(({ key, value }) => [key, value]);

@@ -140,7 +140,12 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
   }
   (void)explain_wildcard(session, arguments.text("KEY"));
   std::string target = session.keyspace() + "/kv";
-  add_key_parameter(target, "prefix", arguments.text("KEY"));
+  if (arguments.text("KEY").empty()) {
+    // The server refuses an empty prefix. This is the lowest key.
+    add_key_parameter(target, "start", std::string(1, '\0'));
+  } else {
+    add_key_parameter(target, "prefix", arguments.text("KEY"));
+  }
   return write_once(session, make_request("DELETE", std::move(target))).exit;
 }
 

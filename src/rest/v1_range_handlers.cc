@@ -149,6 +149,11 @@ void v1_keys(Call& call) {
   if (wrong.empty() && !range.given) {
     wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
   }
+  // An unset variable in a script would otherwise delete all keys.
+  if (wrong.empty() && range.start.empty() && range.end.empty()) {
+    wrong =
+        "an empty \"prefix\" or \"start\" would delete all keys; if you mean that, send start=%00";
+  }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   if (!call.path.has_group) return erase_keyspace(call, std::move(range), options.token);
   call.context.router.groups().erase(call.caller, call.path.group, std::move(range.start),

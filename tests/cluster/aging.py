@@ -54,7 +54,7 @@ def age(cluster: Cluster, spaces: list[str]) -> None:
     for node in cluster:
         eventually(lambda: table_files(node) >= FILES_MIN, f"node {node.id} has many table files")
     for space in spaces:
-        assert first.ask("DELETE", f"{space}/kv?prefix=").status == 204
+        assert first.ask("DELETE", f"{space}/kv?start=%00").status == 204
     compare_replicas(cluster)  # All have applied the deletions.
     for node in cluster:
         assert node.stop() == 0

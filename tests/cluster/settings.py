@@ -181,6 +181,6 @@ class Setting:
                 assert node.is_alive(), node.tail()
             compare_replicas(self.cluster, self.shards)
         finally:
-            assert self.other.ask("DELETE", f"{GROUP}/kv?prefix=").status == 204
+            assert self.other.ask("DELETE", f"{GROUP}/kv?start=%00").status == 204
             for node in self.nodes:  # Also keeps these deletions from the watches of the next test.
                 assert node.ask("GET", f"{GROUP}/kv?count_only=true").json() == {"count": 0}

@@ -31,7 +31,7 @@ def shared(request, new_shared_cluster):
 def sharded(shared):
     """Three ranges without keys on nodes 1 to 3. Node 4 has no replica."""
     yield shared
-    assert shared[1].ask("DELETE", "/v1/kv?prefix=").status == 204
+    assert shared[1].ask("DELETE", "/v1/kv?start=%00").status == 204
 
 
 def put_all(node, keys, value):
@@ -120,7 +120,7 @@ def test_LongestBinaryPrefix_FitsIntoRequests(sharded):
     assert sharded[1].ask("POST", "/v1/txn", {"then": puts}).status == 200
     with Snapshot(sharded[4], **bytes_field("prefix", prefix)) as snapshot:
         assert bytes_field("prefix", prefix).items() <= snapshot.fields.items()
-        assert sharded[1].ask("DELETE", "/v1/kv?prefix=").status == 204
+        assert sharded[1].ask("DELETE", "/v1/kv?start=%00").status == 204
         assert list(snapshot.items(sharded[4], limit=1)) == keys
         assert list(snapshot.items(sharded[4], limit=1, prefix=prefix)) == keys
         assert snapshot.get(sharded[4], keys[2]).body == b"v"

@@ -99,7 +99,7 @@ def space(request, clusters):
     made = Space(node, GROUP if request.param == "group" else SHARDED)
     yield made
     query = made.query.replace("?", "&")
-    assert node.ask("DELETE", f"{made.base}/kv?prefix={query}").status == 204
+    assert node.ask("DELETE", f"{made.base}/kv?start=%00{query}").status == 204
 
 
 @pytest.mark.smoke

@@ -168,7 +168,7 @@ class TransferTest : public testing::Test {
     for (const json::value& item : page.at("items").as_array()) {
       pairs[bytes_in(item, "key")] = bytes_in(item, "value");
     }
-    EXPECT_EQ(server_.request("DELETE", "/v1/kv?prefix=").status, 204);
+    EXPECT_EQ(server_.request("DELETE", "/v1/kv?start=%00").status, 204);
     return pairs;
   }
 
