@@ -382,7 +382,7 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
   if (!file.group || file.voters.empty() || std::ranges::count(file.voters, NodeId()) > 0) {
     return session.refuse_usage("as in: group restore 7 1,2,3 snapshot.db");
   }
-  const Result<json::object> settings = read_store_options(session, arguments);
+  const Result<json::object> settings = read_store_options(arguments);
   if (!settings) return session.refuse_usage(settings.status().message());
   file.reading = {.temporary_directory = temporary_directory(),
                   .skips_hash_check = arguments.has("skip-hash-check"),
@@ -492,7 +492,7 @@ std::vector<Command> backup_commands() {
                        "accept a file from etcd's data directory, which has no checksum"}}),
        run_restore_store,
        kShowsCluster,
-       {needs("force", {"quota-bytes"})}},
+       {needs("force", {"quota-bytes", "compact-after"})}},
   };
 }
 

@@ -126,7 +126,7 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   if (arguments.has("voters") && voters.value_or(0) == 0) {
     return session.refuse_usage("--voters must be a number, 1 or more");
   }
-  const Result<json::object> store = read_store_options(session, arguments);
+  const Result<json::object> store = read_store_options(arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (!store->empty() && !store->contains("port")) {
     return session.refuse_usage("these options are for an etcd store: add --etcd-port");
@@ -146,7 +146,7 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
 }
 
 Exit run_group_set(Session& session, const Arguments& arguments) {
-  const Result<json::object> store = read_store_options(session, arguments);
+  const Result<json::object> store = read_store_options(arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 8GiB");
   const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
@@ -316,7 +316,7 @@ std::vector<Command> change_commands() {
                       {"first-revision", "N", "the revision of the empty store (default: 1)"}}),
        run_group_create,
        kShowsCluster,
-       {needs("force", {"quota-bytes"}),
+       {needs("force", {"quota-bytes", "compact-after"}),
         needs("output", {"etcd-port"}, "only an etcd store has endpoints to print")}},
       {"group set",
        "Changes the settings of an etcd store.",
@@ -324,7 +324,7 @@ std::vector<Command> change_commands() {
        store_options({{"if-match", "ETAG", "only if `group show` still prints this ETag"}}),
        run_group_set,
        kUsesCluster,
-       {needs("force", {"quota-bytes"})}},
+       {needs("force", {"quota-bytes", "compact-after"})}},
       {"group delete",
        "Deletes a group and all of its keys.",
        {kGroup},

@@ -24,12 +24,14 @@ Status check_quota_unit(const Arguments& arguments) {
 }
 
 /// etcd reads a plain number for its automatic compaction as hours.
-void warn_of_short_history(Session& session, const Arguments& arguments) {
+Status check_history_unit(const Arguments& arguments) {
   const uint64_t seconds = parse_number(arguments.text("compact-after")).value_or(0);
-  if (seconds >= 300 || seconds % 60 == 0) return;
+  if (seconds >= 300 || seconds % 60 == 0 || arguments.has("force")) return Status::ok();
   const std::string number = std::to_string(seconds);
-  session.complain("the store will keep old revisions for only " + number +
-                   "s; if you mean hours, as etcd does, set --compact-after " + number + "h");
+  return {StatusCode::kInvalidArgument,
+          "the store would keep old revisions for only " + number +
+              "s; if you mean hours, as etcd does, write --compact-after " + number +
+              "h, and otherwise add --force"};
 }
 
 std::optional<uint64_t> store_number(const json::value& group, const std::string& name) {
@@ -44,7 +46,7 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
   std::vector<OptionSpec> options = {
       {"etcd-port", "PORT", "the port on which the group serves the etcd v3 API"},
       {"quota-bytes", "SIZE", "maximum size of the store, in bytes or with a unit (default: 2GiB)"},
-      {"force", "", "accept a quota of at most 16KiB, or one below the space in use"},
+      {"force", "", "accept a tiny quota, one below the space in use, or a very short history"},
       {"compact-after", "SECONDS", "the store compacts revisions older than this (0: never)"},
       {"progress", "SECONDS", "interval of the store's progress notifications (default: 600)"},
       {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},
@@ -57,9 +59,9 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
   return options;
 }
 
-Result<json::object> read_store_options(Session& session, const Arguments& arguments) {
+Result<json::object> read_store_options(const Arguments& arguments) {
   MR_RETURN_IF_ERROR(check_quota_unit(arguments));
-  warn_of_short_history(session, arguments);
+  MR_RETURN_IF_ERROR(check_history_unit(arguments));
   constexpr std::array<std::pair<const char*, const char*>, 6> kFieldOfOption = {
       {{"etcd-port", "port"},
        {"quota-bytes", "quota_bytes"},

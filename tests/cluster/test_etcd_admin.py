@@ -138,8 +138,11 @@ def test_AQuota_ThatCannotBeMeant_NeedsForce(store_cluster):
     eventually(lambda: shown()["quota_bytes"] == 8, "the forced quota is set")
     create = ["group", "create", 97, "1", "--etcd-port", PORTS.take()]
     assert "2048MiB" in ctl(elsewhere, *create, "--quota-bytes", 2048, status=2)
-    warning = ctl(elsewhere, "group", "set", 97, "--compact-after", 1, status=3)
-    assert "--compact-after 1h" in warning
+    short_history = ["group", "set", store.group, "--compact-after", 1]
+    assert "--compact-after 1h" in ctl(elsewhere, *short_history, status=2)
+    assert shown()["compact_after_s"] == 0
+    ctl(elsewhere, *short_history, "--force")
+    eventually(lambda: shown()["compact_after_s"] == 1, "the forced age is set")
     ctl(elsewhere, "group", "delete", store.group, "--yes")
 
 
