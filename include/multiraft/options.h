@@ -147,8 +147,8 @@ struct Options {
   /// With `security_dir`: also talks to nodes without one, so that a running cluster can be secured
   /// by two rounds of restarts. Danger: until the second round the cluster is as open as before.
   bool security_permissive = false;
-  /// With certificates of your own authority: only those with a name that matches one of these
-  /// patterns count as nodes. `*` matches within one label. Empty: all do.
+  /// Required with your own CA: only certificates with a name that matches one of these patterns
+  /// count as nodes. `*` matches within one label.
   std::vector<std::string> peer_names{};
   /// Without `security_dir`, or with `security_permissive`, a node accepts only nodes on its own
   /// machine, and does not start if `advertise`, `join` or `state_dir` names another one. This

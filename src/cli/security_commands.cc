@@ -131,9 +131,8 @@ json::object describe_rotation(security::RotationStep step, security::RotationSc
   } else {
     next += "; the rotation is then complete";
   }
-  const char* clients =
-      has_clients ? "replaced; its former certificates stop working at step 3"
-                  : "NOT replaced; if client-ca.key may have leaked, rotate with --clients";
+  const char* clients = has_clients ? "replaced; its former certificates stop working at step 3"
+                                    : "NOT replaced; its key and its certificates stay valid";
   return {{"step", static_cast<int>(step)}, {"done", done}, {"client_ca", clients}, {"next", next}};
 }
 
@@ -147,10 +146,13 @@ Exit run_security_rotate(Session& session, const Arguments& arguments) {
     return session.fail(Exit::kPrecondition, "the next step of " + directory + " is " + number +
                                                  "; nothing was changed");
   }
-  const auto scope =
-      security::take_rotation_step(*env, directory,
-                                   arguments.has("clients") ? security::RotationScope::kWithClients
-                                                            : security::RotationScope::kCluster);
+  std::optional<security::RotationScope> wanted;
+  if (arguments.has("clients")) wanted = security::RotationScope::kWithClients;
+  if (arguments.has("keep-clients")) {
+    if (wanted) return session.refuse_usage("give either --clients or --keep-clients");
+    wanted = security::RotationScope::kCluster;
+  }
+  const auto scope = security::take_rotation_step(*env, directory, wanted);
   if (!scope) return explain_security_failure(session, scope.status());
   session.show_card(
       {{"step (of 3)", "step"}, {"done", "done"}, {"client CA", "client_ca"}, {"next", "next"}},
@@ -194,10 +196,11 @@ std::vector<Command> security_commands() {
        run_security_tenant,
        kUsesOutput},
       {"security rotate",
-       "Takes the next of three steps that replace the node CA, gossip key and admin token.",
+       "Takes the next of three steps that replace both CAs, the gossip key and the admin token.",
        {directory},
        {{"step", "N", "change nothing unless this step is the next one"},
-        {"clients", "", "at step 1: also replace the client CA, and so all client certificates"}},
+        {"keep-clients", "", "at step 1: keep the client CA, so that its certificates stay valid"},
+        {"clients", "", "fail unless the rotation replaces the client CA"}},
        run_security_rotate,
        kUsesOutput},
   };

@@ -275,6 +275,11 @@ Result<Identity> new_authority(const std::string& of_whom, int64_t now) {
   return issue({Subject::Use::kAuthority, name, {}, kAuthorityLifetimeSeconds}, nullptr, now);
 }
 
+bool is_authority_of(const X509* certificate, const std::string& of_whom) {
+  return has_subject_of_issuer(certificate) &&
+         common_name_of(certificate).starts_with("multiraft " + of_whom + " ");
+}
+
 bool lacks_signing_usage(X509* certificate) {
   // Without the extension, all bits are set.
   return (X509_get_key_usage(certificate) & KU_DIGITAL_SIGNATURE) == 0;

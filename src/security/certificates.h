@@ -71,6 +71,8 @@ struct Subject {
 Result<Identity> issue(const Subject& subject, const Identity* issuer, int64_t now);
 /// A CA for ten years. Each has its own name, so that clients can tell them apart in a rotation.
 Result<Identity> new_authority(const std::string& of_whom, int64_t now);
+/// True if new_authority() has made it, as far as its name shows.
+bool is_authority_of(const X509* certificate, const std::string& of_whom);
 
 // -- Verifying.
 

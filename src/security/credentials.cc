@@ -72,6 +72,21 @@ Result<int64_t> add_own_identity(const Files& files, const std::string& name,
   return verdict.issuers_valid_until;
 }
 
+/// Such a CA may also serve web servers and other clusters, whose certificates would all be nodes.
+Status check_peer_names(const Files& files, const Issuers& issuers) {
+  if (!issuers.peer_names.empty()) return Status::ok();
+  for (const Certificate& ca : issuers.of_nodes.anchors.certificates()) {
+    if (is_authority_of(ca.get(), "nodes")) continue;
+    return files.error(kAuthorityFile,
+                       "has the CA " + quoted_name(ca.get()) +
+                           ", which multiraftctl security init did not create, so every "
+                           "certificate from it could act as a node. Start the node with "
+                           "-peer_names (Options::peer_names) set to the names in the certificates "
+                           "of your nodes, such as '*.db.example.com'");
+  }
+  return Status::ok();
+}
+
 Status read_secrets(const Files& files, Credentials& credentials) {
   auto keys = files.parse(kGossipKeysFile, parse_gossip_keys);
   if (!keys) return keys.status();
@@ -154,6 +169,7 @@ Result<std::shared_ptr<const Credentials>> make_credentials(
   const Result<int64_t> authority_end = add_own_identity(files, origin, issuers, *identity, now);
   if (!authority_end) return authority_end.status();
   MR_RETURN_IF_ERROR(read_secrets(files, *credentials));
+  MR_RETURN_IF_ERROR(check_peer_names(files, *issuers));
   if (const Status made = make_contexts(trust, *identity, *credentials); !made) {
     return files.error(origin, made.message());
   }
@@ -168,8 +184,7 @@ Result<std::shared_ptr<const Credentials>> make_credentials(
         {"authority", rotate + ", or replace your own CA in ca.crt and tls.crt", {*authority_end}});
   }
   if (const auto& of_users = issuers->of_users.anchors.certificates(); !of_users.empty()) {
-    expiries.push_back({"client_authority",
-                        rotate + " --clients, or replace your own CA in client-ca.crt",
+    expiries.push_back({"client_authority", rotate + ", or replace your own CA in client-ca.crt",
                         ends_of(of_users)});
   }
   return std::shared_ptr<const Credentials>(std::move(credentials));

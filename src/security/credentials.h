@@ -40,7 +40,7 @@ struct Credentials {
 
 struct CredentialOptions {
   std::vector<std::string> hosts;       ///< For a certificate that the node issues.
-  std::vector<std::string> peer_names;  ///< Patterns; empty: any name.
+  std::vector<std::string> peer_names;  ///< Patterns. Only our own CAs need none.
 };
 
 /// The files that make_credentials() looks at.

@@ -31,6 +31,7 @@ struct NodeSecurityOptions {
   /// than is_certificate_host() are left out.
   std::vector<std::string> hosts;
   /// If there are any, a node's certificate must have a name that matches one of these patterns.
+  /// They are required if ca.crt has a CA that create_directory() or a rotation did not make.
   std::vector<std::string> peer_names;
   /// For each port: accepted connections whose handshake is not complete.
   size_t pending_connections_max = 256;

@@ -142,6 +142,25 @@ Result<FileWrites> plan_step(const Files& files, RotationStep step, RotationScop
   return writes;
 }
 
+Result<RotationScope> choose_scope(const Files& files, int written,
+                                   std::optional<RotationScope> wanted) {
+  if (files.has(kOldClientAuthorityFile) || files.has(next_of(kClientAuthorityKeyFile))) {
+    if (wanted != RotationScope::kCluster) return RotationScope::kWithClients;
+    return Status(StatusCode::kConflict,
+                  "this rotation already replaces the client CA; nothing was changed. Complete it "
+                  "without --keep-clients");
+  }
+  if (written == 1 || written == 2) {
+    if (wanted != RotationScope::kWithClients) return RotationScope::kCluster;
+    return Status(StatusCode::kConflict,
+                  "this rotation was started without the client CA; nothing was changed. Complete "
+                  "it without --clients, and then start another one");
+  }
+  // An interrupted last step only has files left to delete, and these no longer show its scope.
+  const bool has_clients = written == 0 && files.has(kClientAuthorityKeyFile);
+  return wanted.value_or(has_clients ? RotationScope::kWithClients : RotationScope::kCluster);
+}
+
 }  // namespace
 
 Result<RotationStep> next_rotation_step(env::FileSystem& fs, const std::string& directory) {
@@ -153,7 +172,7 @@ Result<RotationStep> next_rotation_step(env::FileSystem& fs, const std::string& 
 }
 
 Result<RotationScope> take_rotation_step(env::Environment& env, const std::string& directory,
-                                         RotationScope scope) {
+                                         std::optional<RotationScope> wanted) {
   env::FileSystem& fs = env.file_system();
   std::vector<std::string> names = rotation_state_files();
   names.insert(names.end(), {kRotationFile, kAuthorityFile, kAuthorityKeyFile, kClientAuthorityFile,
@@ -162,16 +181,11 @@ Result<RotationScope> take_rotation_step(env::Environment& env, const std::strin
   if (!files) return files.status();
   const Result<int> written = written_steps(*files);
   if (!written) return written.status();
-  if (files->has(kOldClientAuthorityFile) || files->has(next_of(kClientAuthorityKeyFile))) {
-    scope = RotationScope::kWithClients;
-  } else if (scope == RotationScope::kWithClients && (*written == 1 || *written == 2)) {
-    return Status(StatusCode::kConflict,
-                  "this rotation was started without --clients; nothing was changed. Complete it "
-                  "without that flag, and then start another one with it");
-  }
+  const Result<RotationScope> scope = choose_scope(*files, *written, wanted);
+  if (!scope) return scope;
   const RotationStep step = step_after(*written);
   if (*written < 3) {
-    const auto writes = plan_step(*files, step, scope, env.clock().wall_ns() / env::kSecond);
+    const auto writes = plan_step(*files, step, *scope, env.clock().wall_ns() / env::kSecond);
     if (!writes) return writes.status();
     MR_RETURN_IF_ERROR(write_files(fs, directory, *writes));
   }

@@ -3,6 +3,7 @@
 // their files come from two neighbouring steps.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "env/env.h"
@@ -25,7 +26,8 @@ Result<RotationStep> next_rotation_step(env::FileSystem& fs, const std::string& 
 
 /// Takes the next step. The first step fixes the scope, and every step returns it. If a step is
 /// interrupted, the files stay usable, and the next call completes it with the same new secrets.
+/// Without `wanted`, a new rotation includes the client CA if the directory has its key.
 Result<RotationScope> take_rotation_step(env::Environment& env, const std::string& directory,
-                                         RotationScope scope = RotationScope::kCluster);
+                                         std::optional<RotationScope> wanted = {});
 
 }  // namespace multiraft::security

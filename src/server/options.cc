@@ -84,7 +84,7 @@ ABSL_FLAG(std::string, tls_names, "",
           "comma-separated");
 ABSL_FLAG(std::string, peer_names, "",
           "only certificates with one of these names count as nodes, comma-separated; * matches "
-          "within one label");
+          "within one label; required with your own CA");
 ABSL_FLAG(uint32_t, suspect_s, 3, "seconds without contact after which a node is suspected");
 ABSL_FLAG(uint32_t, gone_s, 10, "seconds without contact after which a node is considered dead");
 ABSL_FLAG(std::string, labels, "", "labels that describe this node, such as zone=a,rack=7");

@@ -96,7 +96,7 @@ def test_NodeDirectory_HasNoSecretOfTheAdmin_AndARenewalKeepsKeyAndHosts(tmp_pat
 def test_Mistakes_AreExplained_AndChangeNothing(tmp_path):
     admin, out, new = Directory(tmp_path / "admin", BIN), tmp_path / "node", tmp_path / "new"
     admin.run("node", "--out", out, "--hosts", "a")
-    assert "NOT replaced" in ctl("security", "rotate", admin.path)
+    assert "NOT replaced" in ctl("security", "rotate", admin.path, "--keep-clients")
     before = contents(admin.path), contents(out)
     for words, status, text in (
         (["node", admin.path, "--out", admin.path, "--hosts", "a"], 4, "neither empty"),
@@ -106,7 +106,8 @@ def test_Mistakes_AreExplained_AndChangeNothing(tmp_path):
         (["cert", out, "--out", new, "--user", "admin"], 2, "is a node directory"),
         (["rotate", out], 2, "is a node directory"),
         (["rotate", admin.path, "--step", 1], 4, "the next step"),
-        (["rotate", admin.path, "--clients"], 4, "started without --clients"),
+        (["rotate", admin.path, "--clients"], 4, "started without the client CA"),
+        (["rotate", admin.path, "--clients", "--keep-clients"], 2, "give either"),
     ):
         assert text in ctl("security", *words, status=status)
     assert (contents(admin.path), contents(out)) == before and not new.exists()
@@ -125,7 +126,7 @@ def test_OwnCa_KeepsItsCertificates_InARotation(tmp_path):
     Pair("a.example", root).write(out)
     before = contents(out)
     for _ in range(3):
-        admin.run("rotate", "--clients")
+        admin.run("rotate")
         admin.run("node", "--out", out)
     after = contents(out)
     unchanged = {name for name in after if after[name] == before[name]}
@@ -146,7 +147,7 @@ def test_Root_KeepsOwnerAndMode(tmp_path):
         os.chown(file, 65534, 65533)
         file.chmod(0o440)
     for _ in range(3):
-        admin.run("rotate", "--clients")
+        admin.run("rotate")
         admin.run("node", "--out", out, "--hosts", "a")
         assert owners(admin.path) == {(65534, 65533, 0o440)}
         assert owners(out) == {(65532, 65532, 0o600)}
@@ -200,7 +201,7 @@ def test_ClientCertificateThatExpires_IsInMetricsAndLog(pair, tmp_path):
     trusted.write_bytes(before)
 
 
-def test_RotationWithClients_LeavesNothingUsefulInOldCopies(pair, tmp_path):
+def test_Rotation_LeavesNothingUsefulInOldCopies(pair, tmp_path):
     old_admin = shutil.copytree(pair.security.path, tmp_path / "admin")
     old_node = shutil.copytree(directory_of(pair, 2), tmp_path / "node")
     ctl("security", "cert", old_admin, "--user", "admin", "--out", tmp_path)
@@ -210,8 +211,8 @@ def test_RotationWithClients_LeavesNothingUsefulInOldCopies(pair, tmp_path):
     shutil.copy(old_admin / "admin.token", directory_of(pair, 1))
     eventually(lambda: "does not need: admin.token" in reasons(pair[1]), "the token is reported")
 
-    for step, options in enumerate((["--clients"], [], []), 1):
-        pair.security.run("rotate", "--step", str(step), *options)
+    for step in (1, 2, 3):
+        pair.security.run("rotate", "--step", str(step))
         for node in pair:
             update(pair, node)
             node.write(1, "step", str(step))

@@ -97,6 +97,7 @@ def test_BadFileAtStart_IsStatus2_WithFileAndCause(tmp_path):
     expired = Pair("a.example", root, days=-1)
     server_only = Pair("a.example", root, usages=BOTH_USAGES[:1])
     cases = [
+        ({}, "ca.crt has the CA .root.* -peer_names"),
         ({"tls.key": other.key_pem}, "tls.key does not match"),
         ({"tls.crt": expired.pem, "tls.key": expired.key_pem}, "tls.crt has expired"),
         ({"tls.crt": other.pem, "tls.key": other.key_pem}, "tls.crt .* not in ca.crt"),
@@ -175,7 +176,8 @@ def test_RaftPort_AcceptsOnlyValidCertificatesOfNodes(new_cluster, tmp_path):
 
     # It trusts the cluster, and learns of its refusal only after its part of the handshake.
     outsider = own_directory(tmp_path / "outsider", root, Pair("web.example", middle))
-    stranger = new_cluster().add(2, join=node).secure(outsider).start()
+    stranger = new_cluster(flags=["-peer_names=*.example,*.db.example"]).add(2, join=node)
+    stranger.secure(outsider).start()
     assert stranger.wait_exit() == 4
     stranger.wait_logged("does not accept our certificate")
 

@@ -175,7 +175,7 @@ def test_Rotation_ReplacesEverySecret_NodeByNode(new_cluster):
 
 
 def test_OwnCertificates_AreRenewedBySwappedLinks_AndBadOnesAreIgnored(new_cluster):
-    cluster = new_cluster(flags=STEADY, security="strict")
+    cluster = new_cluster(flags=[*STEADY, "-peer_names=db.example"], security="strict")
     path, root, versions = cluster.security.path, Pair("root"), itertools.count()
 
     def publish(certificate, key):

@@ -25,6 +25,7 @@ class Layout:
     flags: tuple[str, ...] = ()
 
 
+OWN_CA = ("-peer_names=*.db.example.com",)
 LAYOUTS = (
     Layout("init", peer="rotation-1"),
     Layout("rotation-1", peer="rotation-2"),
@@ -32,10 +33,10 @@ LAYOUTS = (
     Layout("rotation-3"),
     Layout("without-client-ca", certificates=()),
     Layout("without-admin-token"),
-    Layout("own-ca"),
-    Layout("own-ca-rotation-1", peer="own-ca"),
-    Layout("intermediate-cas", ("intermediate",), flags=("-peer_names=*.db.example.com",)),
-    Layout("changing-cas", ("issued", "own"), peer="own-ca"),
+    Layout("own-ca", flags=OWN_CA),
+    Layout("own-ca-rotation-1", peer="own-ca", flags=OWN_CA),
+    Layout("intermediate-cas", ("intermediate",), flags=OWN_CA),
+    Layout("changing-cas", ("issued", "own"), peer="own-ca", flags=OWN_CA),
     Layout("mounted-secret"),
 )
 TENANTS = ("tenant", "own-tenant")

@@ -74,8 +74,9 @@ def test_Rotation_IsCompletedByTodaysClient(cluster, directory, clock, done):
     clock.ctl("security", "cert", path, "--user", "admin", "--out", directory)
     node = start(cluster.add(1), clock, path)
     assert user_of(node, token=tokens_in(path)[0]) == "admin"
-    for certificate in (directory / "admin", directory / "clients/issued"):
-        assert user_of(node, certificate) == "admin"
+    assert user_of(node, directory / "admin") == "admin"
+    is_kept = done and not (directory / "rotation-1/client-ca.crt.old").exists()
+    assert user_of(node, directory / "clients/issued") == ("admin" if is_kept else None)
 
 
 @pytest.mark.smoke
