@@ -138,8 +138,9 @@ class Registry {
   RegistryOutcome run(const RevokeKey& command);
   RegistryOutcome run(const ReinstateKey& command);
   RegistryOutcome run(const SetNodeKey& command);
-  /// A recovery keeps the keys valid, because a node that returns must be able to learn of it.
   enum class FormerKeys : uint8_t { kRevoke, kKeepValid };
+  /// What a recovery does. A lost node that returns learns of it from the refusal of its key.
+  FormerKeys keys_of_lost_nodes() const;
   /// Erases the records of a node and of its keys.
   void erase_node(NodeId node, FormerKeys former);
   /// Makes `table` that of the registry, and decides its pending revocations if that is possible.

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -54,6 +55,12 @@ RegistryOutcome Registry::run(const SetNodeKey& c) {
   if (latest.size() == NodeKeys::kKeysMax) latest.erase(latest.begin());
   latest.push_back(c.fingerprint);
   return store_keys(std::move(table));
+}
+
+Registry::FormerKeys Registry::keys_of_lost_nodes() const {
+  return has_feature(view_->cluster_version(), Feature::kRevokingRecoveries)
+             ? FormerKeys::kRevoke
+             : FormerKeys::kKeepValid;
 }
 
 void Registry::erase_node(NodeId node, FormerKeys former) {

@@ -43,13 +43,22 @@ TEST_F(RegistryKeys, Removal_WaitsForMembersThatMightShareTheKey) {
   EXPECT_TRUE(table().pending.empty());
 }
 
-TEST_F(RegistryKeys, RecoveryOrSelfIssuedCertificate_RevokesNothing) {
-  for (const uint64_t node : {1U, 2U, 3U}) report(node, key(node));
+TEST_F(RegistryKeys, SelfIssuedCertificateOrKeyOfASurvivor_IsNotRevoked) {
+  for (const uint64_t node : {1U, 3U}) report(node, key(1));
+  report(2, key(2));
   report(4, "");
   remove_node(4);
   ASSERT_TRUE(apply_(GiveUpNodes{{NodeId(3)}, {}}).is_ok());
   EXPECT_TRUE(table().revoked.empty());
-  EXPECT_TRUE(apply_(RevokeKey{{key(3)}}).is_ok());
+}
+
+TEST_F(RegistryKeys, Recovery_RevokesTheKeysThatOnlyLostNodesHad) {
+  report(1, key(1));
+  report(2, key(2));
+  for (const uint64_t node : {3U, 4U}) report(node, key(3));
+  ASSERT_TRUE(apply_(GiveUpNodes{{NodeId(2), NodeId(3), NodeId(4)}, {}}).is_ok());
+  EXPECT_EQ(table().revoked, (std::vector<Revocation>{{key(2), "node 2 was removed"},
+                                                      {key(3), "node 4 was removed"}}));
 }
 
 TEST_F(RegistryKeys, KeyOfAMember_CanBeRevokedOnceItIsReplaced) {

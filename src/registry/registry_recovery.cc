@@ -86,7 +86,7 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
   if (!serials_left(replicas)) return serials_used_up();
   for (const NodeId node : c.nodes) {
     take_over_targets(node);
-    erase_node(node, FormerKeys::kKeepValid);
+    erase_node(node, keys_of_lost_nodes());
     edit().erase_remaining([node](const RemainingReplica& r) { return r.replica.node() == node; });
   }
   for (const NodeId node : c.nodes) {
@@ -303,7 +303,7 @@ void Registry::become_cluster(const RestoreRegistry& c) {
   view.operations_ = {};
   view.erase_remaining([](const RemainingReplica&) { return true; });
   for (const NodeRecord& node : std::vector<NodeRecord>(view.nodes())) {
-    if (node.id != c.node) erase_node(node.id, FormerKeys::kKeepValid);
+    if (node.id != c.node) erase_node(node.id, keys_of_lost_nodes());
   }
   // A replica whose group the new cluster lacks may be the last copy of it.
   std::vector<GroupId> left_out;

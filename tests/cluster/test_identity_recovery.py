@@ -5,6 +5,7 @@ import pytest
 from certificates import Pair
 from credentials import NODE_NAME, Company, api_identity, raft_admits, store_admits
 from harness import eventually
+from test_identity import revoked, wait_reported
 
 
 @pytest.fixture
@@ -17,6 +18,7 @@ def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     own, lost, tenant = company.node_pair(), company.node_pair(), company.ca("tenant")
     node, *others = (company.start_node(*each) for each in enumerate((own, lost, lost), 1))
     company.cluster.wait_formed()
+    wait_reported(node, [own, lost, lost])
     store = company.create_store(tenant)
     leaked = Pair("admin", company.users)
     company.ctl("user", "set", "ann", "admin")
@@ -36,7 +38,7 @@ def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     assert api_identity(node, leaked) is None
     eventually(lambda: store_admits(node, store, Pair("client", tenant)), "the store serves")
 
-    company.ctl("security", "revoke", lost.fingerprint)
+    assert not raft_admits(node, lost)
     # Together they are a majority of the old groups, and each calls the other a member.
     assert node.stop() == 0
     for other in others:
@@ -46,6 +48,28 @@ def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     node.start().wait_ready()
     assert [other.wait_exit() for other in others] == [4, 4]
     assert [other.start().wait_exit() for other in others] == [4, 4]
+
+
+def test_Recovery_RevokesLostKeys_ButNotThatOfASurvivor(company):
+    shared, own = company.node_pair(), company.node_pair()
+    pairs = [shared, shared, own]
+    node, twin, lost = (company.start_node(*each) for each in enumerate(pairs, 1))
+    company.cluster.wait_formed()
+    wait_reported(node, pairs)
+    node.write(1, "key", "value")
+    assert lost.read(1, "key").body == b"value\n"
+    twin.kill()
+    lost.kill()
+
+    output = company.ctl("unsafe", "recover", "--lost", "2,3", "--yes")
+    assert "the key of node 3 is revoked" in output and "node 2 may keep its access" in output
+    assert revoked(node) == {own.fingerprint}
+    eventually(lambda: not raft_admits(node, own), "the key is refused")
+    assert lost.start().wait_exit() == 4
+    lost.wait_logged("recovered without it")
+    lost.flags.append("-force_new_cluster")
+    assert lost.start().wait_ready().read(1, "key").body == b"value\n"
+    assert revoked(lost) == {shared.fingerprint}
 
 
 def test_RestoredStore_DoesNotShareACaWithUsersOrNodes(company, tmp_path):

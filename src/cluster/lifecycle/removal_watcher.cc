@@ -208,8 +208,10 @@ void RemovalWatcher::on_revoked() {
   if (std::exchange(gone_, true)) return;
   context_.listener.on_refused(
       {StatusCode::kInvalidArgument,
-       "the cluster has revoked this node's certificate, probably because the node was removed. If "
-       "multiraftctl node list still shows it, give it a new key and certificate"});
+       "the cluster has revoked this node's certificate, probably because the node was removed, or "
+       "the cluster was recovered without it. If multiraftctl node list still shows it, give it a "
+       "new key and certificate. After a recovery, its state directory may have newer writes, "
+       "which -force_new_cluster makes readable"});
 }
 
 void RemovalWatcher::gone(MembershipStatus verdict) {
