@@ -1,7 +1,7 @@
 # Generated from the Helm chart by scripts/manifests. You can edit a copy.
 #
 # Three nodes in three zones, with TLS and credentials, for any namespace. To run without zones,
-# delete the two marked blocks. See docs/operate/containers.md.
+# delete the marked blocks. See docs/operate/containers.md.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -119,7 +119,9 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: multiraft}
+      # END ZONES
       initContainers:
+        # BEGIN ZONES
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
           image: "multiraft:0.6.0-dev"
@@ -148,7 +150,44 @@ spec:
           volumeMounts:
             - {name: zone, mountPath: /etc/multiraft/zone}
             - {name: kubernetes, mountPath: /etc/multiraft/kubernetes, readOnly: true}
-      # END ZONES
+        # END ZONES
+        # The server sees only its own key, so that `node remove` can revoke all that it had. The
+        # other files are links, which follow their Secret. A pod without its own key uses a key in
+        # the shared Secret. The script is here because the images of earlier releases lack it.
+        - name: pick-key
+          image: "multiraft:0.6.0-dev"
+          workingDir: /etc/multiraft/security
+          command:
+            - sh
+            - -ec
+            - |
+              rm -f ./*
+              ln -s ../shared/* .
+              if [ -e "../keys/$POD.key" ]; then
+                rm -f tls.crt tls.key
+                cp "../keys/$POD.crt" tls.crt
+                cp "../keys/$POD.key" tls.key
+                chmod 400 tls.crt tls.key
+              elif [ ! -e tls.key ] && [ ! -e ca.key ]; then
+                echo "the Secret multiraft-security-keys has no $POD.key; add it with issue-keys" >&2
+                exit 1
+              fi
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: security, mountPath: /etc/multiraft/security}
+            - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
+            - {name: keys, mountPath: /etc/multiraft/keys, readOnly: true}
       containers:
         - name: multiraft
           image: "multiraft:0.6.0-dev"
@@ -209,10 +248,15 @@ spec:
           volumeMounts:
             - {name: state, mountPath: /var/lib/multiraft}
             - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
+            - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
             - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
       volumes:
-        - name: security
+        - name: shared
           secret: {secretName: multiraft-security, defaultMode: 0440}
+        - name: keys
+          secret: {secretName: multiraft-security-keys, defaultMode: 0440, optional: true}
+        - name: security
+          emptyDir: {medium: Memory}
         - name: zone
           emptyDir: {}
         - name: kubernetes
@@ -230,13 +274,13 @@ spec:
         resources:
           requests: {storage: "20Gi"}
 ---
-# Creates the Secret of the nodes unless it exists; their pods wait for it. The CA keys and the
+# Creates the Secrets of the nodes unless they exist; the pods wait for them. The CA keys and the
 # admin's token go into the Secret multiraft-security-admin, which no pod mounts.
 apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a Job cannot be changed, so another pod gets another name.
-  name: multiraft-security-20f0f162
+  name: multiraft-security-92abd99f
 spec:
   ttlSecondsAfterFinished: 30
   template:
@@ -261,6 +305,9 @@ spec:
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            # Each of this many pods gets a key of its own.
+            - name: NODE_KEYS
+              value: "64"
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 64Mi}

@@ -102,8 +102,8 @@ class Site(kubernetes.Namespace):
         return CONTAINER / path.removeprefix("/usr/share/multiraft/container/")
 
     def initialize(self, pod):
-        """Runs the pod's init container."""
-        (container,) = pod["spec"]["initContainers"]
+        """Runs the init container that finds the zone."""
+        container = pod["spec"]["initContainers"][0]
         command = [self.on_host(pod, container, word) for word in container["command"]]
         environment = environment_of(pod, container) | self.write_account(pod, command[-1])
         return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60)
@@ -237,7 +237,7 @@ def test_ClusterWithoutZones_RunsNoPod_UntilTheZonesAreDeletedFromTheManifest(si
         site.apply(subprocess.check_output(edit, shell=True, cwd=ROOT, text=True))
         pods = site.wait_for_zones(x=3)
     for pod in pods:
-        assert "initContainers" not in pod["spec"]
+        assert [each["name"] for each in pod["spec"]["initContainers"]] == ["pick-key"]
         assert "ZONE_FILE" not in environment_of(pod, pod["spec"]["containers"][0])
 
 

@@ -60,7 +60,11 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: multiraft}
+      # END ZONES
+      {{- end }}
       initContainers:
+        {{- if .Values.zones.enabled }}
+        # BEGIN ZONES
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
           image: {{ include "multiraft.image" . | quote }}
@@ -89,8 +93,45 @@ spec:
           volumeMounts:
             - {name: zone, mountPath: /etc/multiraft/zone}
             - {name: kubernetes, mountPath: /etc/multiraft/kubernetes, readOnly: true}
-      # END ZONES
-      {{- end }}
+        # END ZONES
+        {{- end }}
+        # The server sees only its own key, so that `node remove` can revoke all that it had. The
+        # other files are links, which follow their Secret. A pod without its own key uses a key in
+        # the shared Secret. The script is here because the images of earlier releases lack it.
+        - name: pick-key
+          image: {{ include "multiraft.image" . | quote }}
+          workingDir: /etc/multiraft/security
+          command:
+            - sh
+            - -ec
+            - |
+              rm -f ./*
+              ln -s ../shared/* .
+              if [ -e "../keys/$POD.key" ]; then
+                rm -f tls.crt tls.key
+                cp "../keys/$POD.crt" tls.crt
+                cp "../keys/$POD.key" tls.key
+                chmod 400 tls.crt tls.key
+              elif [ ! -e tls.key ] && [ ! -e ca.key ]; then
+                echo "the Secret multiraft-security-keys has no $POD.key; add it with issue-keys" >&2
+                exit 1
+              fi
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: security, mountPath: /etc/multiraft/security}
+            - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
+            - {name: keys, mountPath: /etc/multiraft/keys, readOnly: true}
       containers:
         - name: multiraft
           image: {{ include "multiraft.image" . | quote }}
@@ -157,10 +198,15 @@ spec:
           volumeMounts:
             - {name: state, mountPath: /var/lib/multiraft}
             - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
+            - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
             - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
       volumes:
-        - name: security
+        - name: shared
           secret: {secretName: multiraft-security, defaultMode: 0440}
+        - name: keys
+          secret: {secretName: multiraft-security-keys, defaultMode: 0440, optional: true}
+        - name: security
+          emptyDir: {medium: Memory}
         - name: zone
           emptyDir: {}
         - name: kubernetes

@@ -21,6 +21,9 @@
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            # Each of this many pods gets a key of its own.
+            - name: NODE_KEYS
+              value: "{{ max 64 .Values.replicas }}"
           resources:
             requests: {cpu: 50m, memory: 64Mi}
             limits: {memory: 64Mi}
@@ -36,7 +39,7 @@
 {{- end }}
 
 {{- /* As a post-install hook, the Job would never start with `--wait`, because the pods need it. */}}
-# Creates the Secret of the nodes unless it exists; their pods wait for it. The CA keys and the
+# Creates the Secrets of the nodes unless they exist; the pods wait for them. The CA keys and the
 # admin's token go into the Secret multiraft-security-admin, which no pod mounts.
 apiVersion: batch/v1
 kind: Job
