@@ -253,7 +253,7 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   if (!known) return known.exit;
   const json::value document = known.json();
   const size_t count = list_in(document, "groups").size();
-  explain_certificate_of_removed_node(session, node);
+  const bool keeps_access = explain_certificate_of_removed_node(session, node);
   const std::string held = problem_summary(session.peek("/v1/health"), "version_held");
   if (!held.empty()) {
     session.complain(held + ". Removing the last of them finalizes the upgrade, after which no " +
@@ -266,7 +266,11 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
                          "are any) and then the cluster. Its process will exit.")) {
     return Exit::kUsage;
   }
-  return change(session, arguments, "DELETE", node_target(arguments));
+  const Exit exit = change(session, arguments, "DELETE", node_target(arguments));
+  if (exit != Exit::kOk || !keeps_access || arguments.has("no-wait")) return exit;
+  return session.fail(Exit::kUnhealthy, "node " + node +
+                                            " has left the cluster, but its machine has access "
+                                            "until you erase its secrets or run security rotate");
 }
 
 // -- Operations.

@@ -9,6 +9,7 @@
 
 #include "cli/command_line.h"
 #include "cli/lock/signals.h"
+#include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "client/access.h"
 #include "env/posix/posix_env.h"
@@ -55,7 +56,7 @@ int run(int argc, const char* const* argv) {
   }
   access->names = std::make_shared<client::HostNames>();
   Session session(std::move(*options), *env, std::move(*access));
-  const Exit exit = line.command->run(session, line.arguments);
+  const Exit exit = conclude_withdrawal(session, line.command->run(session, line.arguments));
   session.flush();
   return static_cast<int>(exit);
 }

@@ -1,5 +1,6 @@
 // The commands that revoke certificates.
 
+#include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@ namespace multiraft::cli {
 namespace {
 
 constexpr const char* kRevocationsPath = "/v1/auth/revocations";
+constexpr const char* kConfirmationTarget = "/v1/auth/revocations?confirm=true";
 
 /// Only the first certificate of a file is meant, because the others are its CAs.
 Result<security::NamedKey> named_key(const Arguments& arguments) {
@@ -47,7 +49,13 @@ Exit run_security_revoke(Session& session, const Arguments& arguments) {
 Exit run_security_reinstate(Session& session, const Arguments& arguments) {
   const Result<security::NamedKey> key = named_key(arguments);
   if (!key) return session.refuse_usage(key.status().message());
-  return session.call(make_request("DELETE", revocation_target(*key))).exit;
+  const Exit exit = session.call(make_request("DELETE", revocation_target(*key))).exit;
+  session.take_unconfirmed();  // A node that lacks this change gives nobody too much access.
+  return exit;
+}
+
+Exit run_security_confirm(Session& session, const Arguments&) {
+  return session.get(kConfirmationTarget).exit;
 }
 
 Exit run_security_revocations(Session& session, const Arguments&) {
@@ -57,31 +65,69 @@ Exit run_security_revocations(Session& session, const Arguments&) {
 
 }  // namespace
 
-void explain_certificate_of_removed_node(Session& session, const std::string& node) {
+Exit conclude_withdrawal(Session& session, Exit exit) {
+  UnconfirmedNodes nodes = session.take_unconfirmed();
+  if (exit != Exit::kOk || nodes.list.empty()) return exit;
+  if (nodes.seconds_max != 0U) {
+    // A node that was merely slow has confirmed by now, or knows that it is behind.
+    client::Request request = make_request("GET", kConfirmationTarget);
+    request.retry = false;
+    const auto again = session.client().call(std::move(request));
+    if (again && again->status == 200) nodes = UnconfirmedNodes::of(*again);
+    if (nodes.list.empty()) return exit;
+  }
+  const std::string start =
+      "the change is committed, but these nodes have not confirmed it: " + nodes.list + ". ";
+  if (nodes.seconds_max == 0U) {
+    session.complain(start + "They refuse all users until they have caught up");
+    return exit;
+  }
+  const std::string until =
+      nodes.seconds_max ? "for up to " + std::to_string(*nodes.seconds_max) + " more seconds"
+                        : "until they are stopped or reach the other nodes again";
+  return session.fail(Exit::kUnhealthy, start + "They may still accept what was withdrawn " +
+                                            until +
+                                            ". To check again, run multiraftctl security confirm");
+}
+
+bool explain_certificate_of_removed_node(Session& session, const std::string& node) {
   const std::string mode = text_in(session.peek("/v1/auth/whoami"), "security");
-  if (mode != "strict" && mode != "permissive") return;
+  if (mode != "strict" && mode != "permissive") return false;
   const json::value table = session.peek(kRevocationsPath);
   for (const json::value& keys : list_in(table, "nodes")) {
     const json::value* is_revoked = find_field(keys, "revoked_on_removal");
     const json::value* id = find_field(keys, "id");
     if (id == nullptr || json::serialize(*id) != node || is_revoked == nullptr) continue;
     if (*is_revoked == json::value(true)) {
-      return session.complain("the certificate of node " + node +
-                              " will be revoked once it has left");
+      session.complain("the certificate of node " + node + " will be revoked once it has left");
+      return false;
     }
-    return session.complain(
+    session.complain(
         "node " + node +
         " keeps its access, because it holds ca.key, it shares its certificate, or the list of "
         "revocations is full. If you no longer trust its machine, run security rotate");
+    return true;
   }
   session.complain("the certificate of node " + node +
                    " may stay valid: an admin can check that with security revocations");
+  return false;
 }
 
-void warn_of_rights_after_recovery(Session& session) {
+void warn_of_rights_after_recovery(Session& session, const json::array& removed) {
   if (text_in(session.peek("/v1/auth/whoami"), "security") == "off") return;
   session.complain(returned_rights_warning("while the remaining nodes were down or behind"));
-  session.complain("the certificates of the lost nodes stay valid until you run security revoke");
+  const json::value table = session.peek(kRevocationsPath);
+  for (const json::value& id : removed) {
+    const std::string node = "node " + json::serialize(id);
+    const bool is_revoked = std::ranges::any_of(
+        list_in(table, "revocations"),
+        [&](const json::value& each) { return text_in(each, "note") == node + " was removed"; });
+    session.complain(is_revoked ? "the key of " + node + " is revoked, so its machine needs a " +
+                                      "new key and certificate to join again"
+                                : node + " may keep its access, because it had no key of its " +
+                                      "own to revoke. If you no longer trust its machine, run " +
+                                      "security rotate");
+  }
 }
 
 std::vector<Command> revocation_commands() {
@@ -101,6 +147,12 @@ std::vector<Command> revocation_commands() {
        {},
        run_security_revocations,
        kShowsCluster},
+      {"security confirm",
+       "Exits with status 8 if a node may still accept credentials that were withdrawn.",
+       {},
+       {},
+       run_security_confirm,
+       kUsesCluster},
       {"security reinstate",
        "Deletes a revocation, so that the certificate is accepted again.",
        {certificate},

@@ -7,9 +7,14 @@
 
 namespace multiraft::cli {
 
-/// Says whether removing this node revokes its certificate. Silent if security is off.
-void explain_certificate_of_removed_node(Session& session, const std::string& node);
-/// Names the rights that a recovery may have brought back. Silent if security is off.
-void warn_of_rights_after_recovery(Session& session);
+/// Returns the exit status of a command that has ended with `exit`. If it has withdrawn access that
+/// some node may still give, says so and returns Exit::kUnhealthy.
+Exit conclude_withdrawal(Session& session, Exit exit);
+/// Says whether removing this node revokes its certificate, and returns true if the node is known
+/// to keep its access. Silent if security is off.
+bool explain_certificate_of_removed_node(Session& session, const std::string& node);
+/// Names the rights that a recovery may have brought back, and the `removed` nodes whose keys it
+/// has not revoked. Silent if security is off.
+void warn_of_rights_after_recovery(Session& session, const json::array& removed);
 
 }  // namespace multiraft::cli

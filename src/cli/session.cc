@@ -156,6 +156,11 @@ Answer Session::judge(Result<client::Response> response) {
   return answer;
 }
 
+UnconfirmedNodes UnconfirmedNodes::of(const client::Response& response) {
+  return {printable(response.field("Multiraft-Unconfirmed-Nodes")),
+          parse_number(response.field("Multiraft-Unconfirmed-Seconds"))};
+}
+
 Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (!response) {
     const bool unknown = is_write && response.status().code() == StatusCode::kUnknownOutcome;
@@ -172,11 +177,10 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (response->status / 100 != 2 || response->field("Content-Type").starts_with("text/html")) {
     return {explain(*response, is_write), std::move(*response)};
   }
-  if (const std::string_view nodes = response->field(kUnconfirmedNodesField); !nodes.empty()) {
-    show_progress("");
-    complain("the change is committed, but these nodes have not confirmed it: " + printable(nodes) +
-             ". A node that is down needs no action. One that is partitioned may still accept what "
-             "was withdrawn, so check multiraftctl health, and stop such a node");
+  // After 202 the change is still to come.
+  if (auto found = UnconfirmedNodes::of(*response);
+      !found.list.empty() && response->status != 202) {
+    unconfirmed_ = std::move(found);
   }
   return {Exit::kOk, std::move(*response)};
 }

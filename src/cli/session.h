@@ -24,8 +24,13 @@ namespace multiraft::cli {
 void write_or_exit(std::string_view text, std::FILE* out);
 void flush_or_exit(std::FILE* out);
 
-/// Lists the nodes that may not enforce a change of access yet.
-inline constexpr std::string_view kUnconfirmedNodesField = "Multiraft-Unconfirmed-Nodes";
+/// The nodes that may not enforce a change of access yet, as a response names them.
+struct UnconfirmedNodes {
+  std::string list{};
+  std::optional<uint64_t> seconds_max{};  ///< For how long they may still admit users, if known.
+
+  static UnconfirmedNodes of(const client::Response& response);
+};
 
 /// The answer to a successful request, or the exit status after a failed one.
 struct Answer {
@@ -93,6 +98,8 @@ class Session {
   Page get_page(std::string target, std::string_view field, std::string_view what);
   /// For optional data: asks once and does not complain. Null without an answer.
   json::value peek(std::string target);
+  /// Those that the responses to this command have named, for conclude_withdrawal().
+  UnconfirmedNodes take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
   /// After a failure: the next write first looks for an endpoint that answers.
   void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
@@ -149,6 +156,7 @@ class Session {
   std::unique_ptr<client::Client> client_;
   std::string progress_;  ///< The last text shown.
   bool has_chosen_endpoint_ = false;
+  UnconfirmedNodes unconfirmed_;
 };
 
 /// Says in a few words why a request has failed.

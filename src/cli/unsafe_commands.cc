@@ -220,7 +220,7 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   if (!total.is_object()) return Exit::kFailure;
   const Exit exit = complete_recovery(session, *lost, removes, total);
   explain_losses(session, total, removes, began_ms);
-  warn_of_rights_after_recovery(session);
+  warn_of_rights_after_recovery(session, list_in(total, "removed"));
   if (removes && !lost->empty() && list_in(total, "removed").empty()) {
     session.complain(
         "the cluster's version is too old to give up nodes and ranges: take the lost nodes out "

@@ -7,11 +7,13 @@ mr_module(cluster COLD
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
          recovery/set_aside_store.h lifecycle/serving_gate.h lifecycle/version_hold.h
+         lifecycle/unconfirmed.h
   SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
           lifecycle/trust_link.cc lifecycle/registry_lag.cc lifecycle/confirmations.cc
+          lifecycle/registry_lease.cc
           lifecycle/serving_gate.cc lifecycle/version_watch.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc

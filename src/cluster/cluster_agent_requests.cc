@@ -20,12 +20,14 @@ Callback<void(Status)> with_status(JoinServer::Respond respond) {
   };
 }
 
-Callback<void(Result<ReplicaReports>)> with_reports(JoinServer::Respond respond) {
-  return [respond = std::move(respond)](const Result<ReplicaReports>& reports) mutable {
-    if (reports) return respond(StatusCode::kOk, encode(*reports));
-    respond(reports.status().code(), text_bytes(reports.status().message()));
+template <class Message>
+Callback<void(Result<Message>)> with_encoded(JoinServer::Respond respond) {
+  return [respond = std::move(respond)](const Result<Message>& message) mutable {
+    if (message) return respond(StatusCode::kOk, encode(*message));
+    respond(message.status().code(), text_bytes(message.status().message()));
   };
 }
+constexpr auto with_reports = with_encoded<ReplicaReports>;
 
 /// True for a group that was deleted or a range that was merged away, which need no leader. A
 /// restored registry may have lost a group; of a range, its number tells when it was made.
@@ -134,10 +136,10 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
   } else if (const auto* seal = std::get_if<SealOrder>(&request)) {
     sealer_.seal(seal->replica, with_reports(std::move(respond)));
   } else if (const auto* required = std::get_if<RegistryNotice>(&request)) {
-    trust_link_.on_notice(required->mark);
+    trust_link_.on_notice(from, required->mark);
     respond(StatusCode::kOk, {});
   } else if (std::get_if<EnforcementCheck>(&request)) {
-    trust_link_.check_enforcement(with_status(std::move(respond)));
+    trust_link_.check_enforcement(with_encoded<Silences>(std::move(respond)));
   } else if (std::get_if<MembersQuery>(&request)) {
     Members members{search_.registry_version(), context_.self, addresses_.all()};
     members.nodes.push_back({context_.self, options_.raft_address, context_.uuid});

@@ -104,7 +104,7 @@ void Controller::await_operation(registry::OperationId operation, int64_t wait_n
 }
 
 void Controller::find_unconfirmed_nodes(int64_t wait_ns, env::Executor& reply_on,
-                                        Callback<void(Result<std::vector<NodeId>>)> done) {
+                                        Callback<void(Result<Unconfirmed>)> done) {
   request(reply_on, std::move(done), [wait_ns](ClusterAgent& agent, auto to) {
     cluster::find_unconfirmed_nodes(agent.context(), agent.trust_link(), wait_ns, std::move(to));
   });

@@ -17,6 +17,7 @@
 #include "cluster/common/merge_meter.h"
 #include "cluster/common/range_stats.h"
 #include "cluster/lifecycle/serving_gate.h"
+#include "cluster/lifecycle/unconfirmed.h"
 #include "cluster/members/change_requests.h"
 #include "cluster/placer/placement_board.h"
 #include "cluster/placer/placement_options.h"
@@ -128,10 +129,10 @@ class Controller final : public host::HostListener {
                        Callback<void(ChangeResult)> done);
 
   /// Asks all nodes, including this one, to confirm that they enforce the changes of access that
-  /// were committed before this call. Returns those that have not done so within `wait_ns`,
-  /// ascending. A node without security returns none.
+  /// were committed before this call. Returns those that have not done so within `wait_ns`. A node
+  /// without security returns none.
   void find_unconfirmed_nodes(int64_t wait_ns, env::Executor& reply_on,
-                              Callback<void(Result<std::vector<NodeId>>)> done);
+                              Callback<void(Result<Unconfirmed>)> done);
 
   /// Recovers groups whose majority is lost for good, or says what it would do.
   void recover_groups(RecoveryRequest recovery, env::Executor& reply_on,

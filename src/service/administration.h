@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/lifecycle/unconfirmed.h"
 #include "cluster/members/change_requests.h"
 #include "cluster/placer/placement_commands.h"
 #include "cluster/recovery/group_recovery.h"
@@ -197,9 +198,9 @@ class Administration {
   virtual void list_revocations(const Caller& caller,
                                 Callback<void(Reply<CertificateKeys>)> done) = 0;
   /// The nodes that have not confirmed within `wait_ns` that they enforce all earlier changes of
-  /// access, ascending.
-  virtual void find_unconfirmed_nodes(int64_t wait_ns,
-                                      Callback<void(std::vector<NodeId>)> done) = 0;
+  /// access.
+  using Unconfirmed = cluster::Unconfirmed;
+  virtual void find_unconfirmed_nodes(int64_t wait_ns, Callback<void(Unconfirmed)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
   /// Asks all nodes whether every group would keep a quorum of current voters without the node.

@@ -344,15 +344,14 @@ void NodeAdministration::list_revocations(const Caller& caller,
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
 }
 
-void NodeAdministration::find_unconfirmed_nodes(int64_t wait_ns,
-                                                Callback<void(std::vector<NodeId>)> done) {
-  auto report = [this, done = std::move(done)](Result<std::vector<NodeId>> found) mutable {
+void NodeAdministration::find_unconfirmed_nodes(int64_t wait_ns, Callback<void(Unconfirmed)> done) {
+  auto report = [this, done = std::move(done)](Result<Unconfirmed> found) mutable {
     if (found) return done(std::move(*found));
     // This node is shutting down, and has asked no other.
     const auto view = context_.controller->view();
     std::vector<NodeId> all;
     for (const registry::NodeRecord& node : view->nodes()) all.push_back(node.id);
-    done(std::move(all));
+    done({std::move(all)});
   };
   context_.controller->find_unconfirmed_nodes(wait_ns, executor_, std::move(report));
 }

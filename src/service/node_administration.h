@@ -34,7 +34,7 @@ class NodeAdministration final : public Administration {
   bool has_caught_up() const override;
   uint64_t unix_ms() const override;
   void list_users(const Caller& caller, Callback<void(Reply<Users>)> done) override;
-  void find_unconfirmed_nodes(int64_t wait_ns, Callback<void(std::vector<NodeId>)> done) override;
+  void find_unconfirmed_nodes(int64_t wait_ns, Callback<void(Unconfirmed)> done) override;
   void health(Callback<void(const Health&)> done) override;
   void check_stop(StopRequest request, Callback<void(Reply<StopVerdict>)> done) override;
   ReadinessCheck voters_caught_up() override;

@@ -266,7 +266,7 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
 
     assert "will be revoked" in company.ctl("node", "remove", 3, "--yes")
     assert third.wait_exit() == 0
-    assert "keeps its access" in company.ctl("node", "remove", 2, "--yes")
+    assert "keeps its access" in company.ctl("node", "remove", 2, "--yes", status=8)
     assert twin.wait_exit() == 0
     assert revoked(first) == {pair.fingerprint for pair in (former, renewed, absent)}
     assert [api_identity(first, pair) for pair in (shared, former, renewed)] == ["node", None, None]
@@ -298,8 +298,10 @@ def test_WithdrawnRights_StayWithdrawnAfterACrashAndARestore(company, tmp_path):
     second.start()
     eventually(second.is_listening, "node 2 listens")
     assert not raft_admits(second, leaked_node)
-    eventually(lambda: api_identity(second, admin) == "admin", "the admin gets in without group 0")
-    assert api_identity(second, leaked) is None and status_of_token() == 503
+    of_node = company.node_pair()
+    eventually(lambda: api_identity(second, of_node) == "node", "nodes get in without group 0")
+    assert [api_identity(second, pair) for pair in (leaked, missed)] == [None, None]
+    assert status_of_token() == 503
     assert not store_admits(second, store, Pair("client", tenant))
     second.wait_logged("has not heard from group 0")
     first.start()

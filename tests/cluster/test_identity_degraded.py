@@ -1,6 +1,7 @@
 """Withdrawn credentials stay out of a node, whatever is wrong with it."""
 
 import contextlib
+import functools
 import http.client
 import signal
 import time
@@ -255,12 +256,45 @@ def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -
         ("user", "set", "ann", "monitor"),
         ("user", "remove", "bob"),
         ("group", "set", store, "--client-ca", ca_file),
+        ("security", "confirm"),
     ):
-        assert "3" in company.ctl(*command).partition("have not confirmed it: ")[2].split(".")[0]
+        said = company.ctl(*command, status=8)
+        assert "3" in said.partition("have not confirmed it: ")[2].split(".")[0]
+        assert "more seconds" in said and "security confirm" in said
 
     for command in (("get", "k"), ("put", "k", "v"), ("backup", "save", cert.with_name("backup"))):
         said = company.ctl_as(cert, key, "--endpoints", first.url, *command, status=7)
         assert "certificate is revoked" in said
 
     company.start_node(4)
-    assert "have not confirmed it: " in company.ctl("node", "remove", 4, "--yes", "--force")
+    said = company.ctl("node", "remove", 4, "--yes", "--force", status=8)
+    assert "have not confirmed it: 3" in said
+    third.start().wait_ready()
+    assert company.ctl("security", "confirm") == ""
+
+
+@pytest.mark.long
+def test_NodeWithoutContact_RefusesUsersAfterItsLease_AndCommandsKnowIt(new_cluster: Any) -> None:
+    """One cluster loses a node and the other one all but a node, so that the waits overlap."""
+    majority, minority = (Company(new_cluster(flags=["-workers=1"], security="strict"))
+                          for _ in range(2))
+    statuses = []
+    for company in (majority, minority):
+        first, *_ = [company.start_node(node_id) for node_id in (1, 2, 3)]
+        company.cluster.wait_formed()
+        headers = {"Authorization": f"Bearer {new_token(first, 'ann')['token']}"}
+        statuses.append(functools.partial(first.request, "GET", WHOAMI, None, headers))
+    for node in (majority.cluster[3], minority.cluster[2], minority.cluster[3]):
+        node.kill()
+    assert [status().status for status in statuses] == [200, 200]
+    eventually(lambda: statuses[1]().status == 503, "the lease ends", 40)
+
+    def seconds_left() -> str:
+        response = majority.cluster[1].ask("GET", f"{REVOCATIONS}?confirm=true")
+        return str(response.headers["Multiraft-Unconfirmed-Seconds"])
+
+    eventually(lambda: seconds_left() == "0", "node 3 is known to refuse users", interval_s=0.5)
+    assert statuses[0]().status == 200
+    assert "They refuse all users" in majority.ctl("user", "remove", "ann")
+    minority.ctl("unsafe", "recover", "--lost", "2,3", "--yes")
+    eventually(lambda: statuses[1]().status == 200, "the survivor admits users again")

@@ -80,7 +80,8 @@ def add_node(rig: Rig, zone: str) -> None:
 
 def remove_node(rig: Rig, node: Node) -> None:
     cluster = rig.cluster
-    cluster.run("node", "remove", node.id, "--yes", done_if="no_such_node")
+    # The other nodes of a lost zone cannot confirm the revocation of its key.
+    cluster.run("node", "remove", node.id, "--yes", done_if="no_such_node|change is committed")
     if node in cluster.running:
         cluster.wait_exit(node)
     cluster.discard([node])
@@ -164,7 +165,7 @@ def rotate(rig: Rig) -> None:
     cluster, clients = rig.cluster, rig.clients
     for step in (1, 2, 3):
         rig.say(f"step {step} of the rotation")
-        cluster.admin.run("rotate", "--step", str(step), *(["--clients"] if step == 1 else []))
+        cluster.admin.run("rotate", "--step", str(step))
         for node in cluster.running:
             cluster.write_security_directory(node)
         rig.pass_time(ROTATION_PAUSE_S)

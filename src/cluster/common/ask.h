@@ -31,6 +31,7 @@ inline auto decoder_for(const RegistryQuery&) { return decode_registry_position;
 inline auto decoder_for(const ReplicasQuery&) { return decode_replica_reports; }
 inline auto decoder_for(const RemnantsQuery&) { return decode_replica_reports; }
 inline auto decoder_for(const RemnantsOrder&) { return decode_replica_reports; }
+inline auto decoder_for(const EnforcementCheck&) { return decode_silences; }
 inline auto decoder_for(const SealOrder&) { return decode_replica_reports; }
 inline auto decoder_for(const RangeStatsQuery&) { return decode_range_stats; }
 inline auto decoder_for(const LoadQuery&) { return decode_node_load; }

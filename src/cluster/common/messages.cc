@@ -118,6 +118,11 @@ void fields(Io& io, M& m) {
   io(m.restorations, m.leader_known, m.last_term, m.last_index);
 }
 
+template <class Io, MaybeConst<Silence> M>
+void fields(Io& io, M& m) {
+  io(m.node, m.seconds);
+}
+
 template <class Io, MaybeConst<RangeStats> M>
 void fields(Io& io, M& m) {
   io(m.size_bytes, m.writes_per_s, m.reads_per_s, m.bytes_per_s, m.is_full, m.not_split);
@@ -167,6 +172,17 @@ Result<AdminRequest> decode_admin_request(std::string_view bytes) {
 SharedBytes encode(const RegistryPosition& position) { return bytes_of(kVersion, position); }
 Result<RegistryPosition> decode_registry_position(std::string_view bytes) {
   return read_versioned<RegistryPosition>(bytes, "position of a registry");
+}
+
+/// An empty list has no bytes, which is also the response of nodes up to 0.5.0.
+SharedBytes encode(const Silences& silences) {
+  return silences.empty() ? SharedBytes() : bytes_of(kVersion, silences);
+}
+Result<Silences> decode_silences(std::string_view bytes) {
+  if (bytes.empty()) return Silences();
+  Result<Silences> silences = read_versioned<Silences>(bytes, "list of unreachable nodes");
+  if (!silences || !silences->empty()) return silences;
+  return Status(StatusCode::kCorruption, "malformed list of unreachable nodes");
 }
 
 SharedBytes encode(const ReplicaReports& reports) { return bytes_of(kVersion, reports); }

@@ -144,7 +144,7 @@ struct RegistryNotice {
   RegistryMark mark;
   friend bool operator==(const RegistryNotice&, const RegistryNotice&) = default;
 };
-/// -> nothing, or why not. "Do you enforce every change of access that is committed now?"
+/// -> Silences, or why not. "Do you enforce every change of access that is committed now?"
 struct EnforcementCheck {
   friend bool operator==(const EnforcementCheck&, const EnforcementCheck&) = default;
 };
@@ -204,6 +204,16 @@ struct RegistryPosition {
   friend bool operator==(const RegistryPosition&, const RegistryPosition&) = default;
 };
 
+/// For how long the responding node has had no pulse from another one.
+struct Silence {
+  static constexpr size_t kEncodedBytesMin = 12;
+
+  NodeId node;
+  uint32_t seconds = 0;
+  friend bool operator==(const Silence&, const Silence&) = default;
+};
+using Silences = std::vector<Silence>;
+
 SharedBytes encode(const AdminRequest& request);
 Result<AdminRequest> decode_admin_request(std::string_view bytes);
 
@@ -213,6 +223,8 @@ SharedBytes encode(const Members& members);
 Result<Members> decode_members(std::string_view bytes);
 SharedBytes encode(const RegistryPosition& position);
 Result<RegistryPosition> decode_registry_position(std::string_view bytes);
+SharedBytes encode(const Silences& silences);
+Result<Silences> decode_silences(std::string_view bytes);
 SharedBytes encode(const ReplicaReports& reports);
 Result<ReplicaReports> decode_replica_reports(std::string_view bytes);
 SharedBytes encode(const RangeStats& stats);

@@ -1,9 +1,13 @@
 #include "cluster/lifecycle/confirmations.h"
 
+#include <algorithm>
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/lifecycle/trust_link.h"
@@ -12,11 +16,15 @@ namespace multiraft::cluster {
 namespace {
 
 constexpr int64_t kOldNodePollNs = 50 * env::kMillisecond;
+/// Includes the time that a node takes to notice the end of its lease, and the drift of its clock.
+constexpr auto kLeaseSeconds = static_cast<uint32_t>(kRegistryLeaseNs / env::kSecond) + 2;
+/// From this version on, every node runs a binary that has the lease.
+constexpr Feature kLeases = Feature::kRevokingRecoveries;
 
 /// One round of questions. It ends when every node has responded, or when its time is up.
 class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound> {
  public:
-  ConfirmationRound(NodeContext& context, Callback<void(std::vector<NodeId>)> done)
+  ConfirmationRound(NodeContext& context, Callback<void(Unconfirmed)> done)
       : context_(context), done_(std::move(done)) {}
 
   void start(TrustLink& link, int64_t wait_ns) {
@@ -30,18 +38,18 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
       ++missing_;
       ask_node(context_, node, EnforcementCheck{}, wait_ns, [self, node](const auto& response) {
         if (response.status().code() == StatusCode::kInvalidArgument) return self->ask_old(node);
-        self->record(node, response.is_ok());
+        self->record(node, response);
       });
     }
     link.check_enforcement(
-        [self](const Status& status) { self->record(self->context_.self, status.is_ok()); });
+        [self](const Result<Silences>& response) { self->record(self->context_.self, response); });
   }
 
  private:
   /// A node of 0.3.0 or earlier does not know the check, but reports the version of its registry.
   void ask_old(NodeId node) {
     context_.read_barrier([self = shared_from_this(), node](const Status& status) {
-      if (!status) return self->record(node, false);
+      if (!status) return self->record(node, status);
       self->await_version(node, self->context_.view()->version());
     });
   }
@@ -50,16 +58,16 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
     if (!done_) return;
     ask_node(context_, node, MembersQuery{}, wait_ns_,
              [self = shared_from_this(), node, version](const Result<Members>& members) {
-               if (!members || members->version >= version) {
-                 return self->record(node, members.is_ok());
-               }
+               if (!members) return self->record(node, members.status());
+               if (members->version >= version) return self->record(node, Silences());
                self->context_.after(kOldNodePollNs,
                                     [self, node, version] { self->await_version(node, version); });
              });
   }
 
-  void record(NodeId node, bool has_confirmed) {
-    if (has_confirmed) confirmed_.insert(node);
+  void record(NodeId node, const Result<Silences>& response) {
+    if (response) confirmed_.emplace(node, *response);
+    if (TrustLink::is_refusing_users(response.status())) refusing_.insert(node);
     if (--missing_ == 0) finish();
   }
 
@@ -67,20 +75,37 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
     if (!done_) return;
     std::vector<NodeId> nodes = registered_nodes(*context_.view());
     std::erase_if(nodes, [this](NodeId node) { return confirmed_.contains(node); });
-    std::exchange(done_, nullptr)(std::move(nodes));
+    std::exchange(done_, nullptr)({nodes, seconds_max(nodes)});
+  }
+
+  /// The unconfirmed nodes can renew their leases without the change only if they are a majority.
+  /// Otherwise their last such renewal needed a contact between one of them and a confirmed node.
+  std::optional<uint32_t> seconds_max(const std::vector<NodeId>& nodes) const {
+    if (std::ranges::includes(refusing_, nodes)) return 0;
+    if (!has_feature(context_.view()->cluster_version(), kLeases)) return std::nullopt;
+    if (2 * nodes.size() > context_.view()->nodes().size()) return std::nullopt;
+    uint32_t silent_s = kLeaseSeconds;
+    for (const auto& [witness, silences] : confirmed_) {
+      for (const NodeId node : nodes) {
+        const auto found = std::ranges::find(silences, node, &Silence::node);
+        silent_s = std::min(silent_s, found == silences.end() ? 0 : found->seconds);
+      }
+    }
+    return kLeaseSeconds - silent_s;
   }
 
   NodeContext& context_;
-  Callback<void(std::vector<NodeId>)> done_;  ///< Null once the round has ended.
+  Callback<void(Unconfirmed)> done_;  ///< Null once the round has ended.
   int64_t wait_ns_ = 0;
   size_t missing_ = 1;  ///< Includes this node.
-  std::set<NodeId> confirmed_;
+  std::map<NodeId, Silences> confirmed_;
+  std::set<NodeId> refusing_;
 };
 
 }  // namespace
 
 void find_unconfirmed_nodes(NodeContext& context, TrustLink& link, int64_t wait_ns,
-                            Callback<void(std::vector<NodeId>)> done) {
+                            Callback<void(Unconfirmed)> done) {
   if (!link.is_secure()) return done({});
   std::make_shared<ConfirmationRound>(context, std::move(done))->start(link, wait_ns);
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "cluster/lifecycle/registry_lease.h"
+
 namespace multiraft::cluster {
 namespace {
 
@@ -59,6 +61,17 @@ void RegistryLag::limit(RegistryMark mark, env::MonotonicTime time) {
   decide();
 }
 
+void RegistryLag::begin_lease(env::MonotonicTime time) {
+  const MutexLock lock(mutex_);
+  renewed_at_ = time;
+}
+
+void RegistryLag::renew(env::MonotonicTime time) {
+  const MutexLock lock(mutex_);
+  if (renewed_at_) renewed_at_ = std::max(time, *renewed_at_);
+  decide();
+}
+
 bool RegistryLag::tick() {
   const MutexLock lock(mutex_);
   const bool is_worker_due = unresponsive_ticks_++ == 0;
@@ -75,6 +88,11 @@ void RegistryLag::worker_responded() {
 bool RegistryLag::is_behind() const {
   const MutexLock lock(mutex_);
   return is_behind_;
+}
+
+bool RegistryLag::is_outdated() const {
+  const MutexLock lock(mutex_);
+  return is_outdated_;
 }
 
 bool RegistryLag::is_catching_up() const {
@@ -99,7 +117,9 @@ void RegistryLag::decide() {
   while (!awaited_.empty() && awaited_.front().mark <= reached_) awaited_.pop_front();
   if (after_pause_ && after_pause_->mark <= reached_) after_pause_.reset();
   const bool is_late = !awaited_.empty() && clock_.now() - awaited_.front().since >= kGraceNs;
-  const bool is_behind = is_late || after_pause_ || unresponsive_ticks_ * kTickNs > stall_ns_;
+  is_outdated_ = is_late || after_pause_ || unresponsive_ticks_ * kTickNs > stall_ns_;
+  const bool has_lease = !renewed_at_ || clock_.now_since_boot() - *renewed_at_ < kRegistryLeaseNs;
+  const bool is_behind = is_outdated_ || !has_lease;
   // The lock is still held, so that the changes of two threads arrive in order.
   if (std::exchange(is_behind_, is_behind) != is_behind) on_change_(is_behind);
 }

@@ -15,7 +15,8 @@
 namespace multiraft::cluster {
 
 /// Thread-safe. The node is behind if it has known of a state for kGraceNs without enforcing it, if
-/// the worker of group 0, through which it would learn of one, does not respond, or after a pause.
+/// the worker of group 0, through which it would learn of one, does not respond, after a pause, or
+/// if its lease has ended.
 class RegistryLag {
  public:
   static constexpr int64_t kTickNs = 200 * env::kMillisecond;
@@ -40,6 +41,11 @@ class RegistryLag {
   /// and is newer comes from another group 0, and this copy will never reach it.
   void limit(RegistryMark mark, env::MonotonicTime time);
 
+  /// The copy was known to be current at this time of Clock::now_since_boot(). The lease ends
+  /// kRegistryLeaseNs after the latest of these times. Before it has begun, renew() does nothing.
+  void begin_lease(env::MonotonicTime time);
+  void renew(env::MonotonicTime time);
+
   /// Call it every kTickNs, on a thread that waits for neither a disk nor a worker. If it returns
   /// true, make the worker call worker_responded().
   bool tick();
@@ -47,6 +53,8 @@ class RegistryLag {
 
   int64_t stall_ns() const { return stall_ns_; }
   bool is_behind() const;
+  /// True if it is behind for another reason than the end of its lease.
+  bool is_outdated() const;
   /// True if there is a known state that is not enforced yet, or may be one after a pause.
   bool is_catching_up() const;
   bool has_reached(RegistryMark mark) const;
@@ -71,6 +79,8 @@ class RegistryLag {
   std::deque<Awaited> awaited_ MR_GUARDED_BY(mutex_);             ///< Oldest first.
   std::optional<Awaited> after_pause_ MR_GUARDED_BY(mutex_);
   int64_t unresponsive_ticks_ MR_GUARDED_BY(mutex_) = 0;
+  std::optional<env::MonotonicTime> renewed_at_ MR_GUARDED_BY(mutex_);
+  bool is_outdated_ MR_GUARDED_BY(mutex_) = false;
   bool is_behind_ MR_GUARDED_BY(mutex_) = false;
 };
 

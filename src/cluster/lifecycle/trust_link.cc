@@ -7,6 +7,7 @@
 
 #include "base/cluster_version.h"
 #include "cluster/common/ask.h"
+#include "cluster/common/roll_call.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -16,6 +17,9 @@ constexpr size_t kNoticesPerLook = 4;
 /// A change that does not concern access is required of others after at least this many looks.
 constexpr int kAgingLooks = 3;
 constexpr int64_t kWorkerStallMinNs = 2 * env::kSecond;
+constexpr int64_t kLeaseReadNs = 5 * env::kSecond;
+/// Without a leader, notices keep the leases alive, so each node gets one in this many looks.
+constexpr size_t kLeaseLooks = 10;
 constexpr int64_t kPollNs = 5 * env::kMillisecond;
 /// Records are saved before they are enforced, which may take this long.
 constexpr int64_t kEnforcementNs = 5 * env::kSecond;
@@ -25,6 +29,7 @@ RegistryMark mark_of(const registry::RegistryView& view) {
 }
 
 Status copy_is_behind() { return {StatusCode::kUnavailable, "its copy of the registry is behind"}; }
+Status refusing_users() { return {StatusCode::kUnavailable, "it is behind, and refuses users"}; }
 
 }  // namespace
 
@@ -56,10 +61,12 @@ void TrustLink::watch() {
   options_.security->on_watched_until(watched_until_);
   if (is_alone) {
     // The only node of a cluster cannot miss a change, because its own worker would commit it.
+    lag_->renew(now);
     lag_->worker_responded();
   } else if (lag_->tick()) {
     context_.post([this] {
       lag_->worker_responded();
+      note_contacts();
       if (is_confirmed_ && lag_->is_behind()) verify_notices();
     });
   }
@@ -73,8 +80,13 @@ void TrustLink::look() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (!is_confirmed_ || view->empty()) return;
   require_old_changes(*view);
-  // Nodes that were frozen together must not confirm each other's copies.
-  if (!lag_->is_behind()) announce(*view, kNoticesPerLook);
+  // Nodes that were frozen together must not confirm each other's copies. Those whose lease has
+  // ended do send notices, so that a majority that comes together again needs no leader.
+  if (!lag_->is_outdated()) {
+    const bool has_read = since_boot() - read_at_ < 2 * kLeaseReadNs;
+    const size_t for_lease = has_read ? 0 : view->nodes().size() / kLeaseLooks + 1;
+    announce(*view, std::max(kNoticesPerLook, for_lease));
+  }
   verify_notices();
 }
 
@@ -90,6 +102,7 @@ void TrustLink::update() {
   }
   pass_on(*view);
   report_key(*view);
+  renew_lease(*view);
 }
 
 /// After a start the registry may be older than it was before, because the commit index is not
@@ -97,9 +110,13 @@ void TrustLink::update() {
 void TrustLink::confirm() {
   if (context_.registry_state.leader == raft::kNoReplica) return;
   if (std::exchange(is_confirming_, true)) return;
-  context_.read_barrier([this](const Status& status) {
+  context_.read_barrier([this, began = since_boot()](const Status& status) {
     is_confirmed_ = status.is_ok();
-    if (is_confirmed_) return update();
+    if (is_confirmed_) {
+      read_at_ = began;
+      lag_->begin_lease(began);
+      return update();
+    }
     context_.after(context_.timing.heartbeat_ns, [this] {
       is_confirming_ = false;
       update();
@@ -167,8 +184,10 @@ void TrustLink::announce(const registry::RegistryView& view, size_t nodes_max) {
   }
 }
 
-void TrustLink::on_notice(RegistryMark mark) {
-  if (is_secure()) lag_->hear(mark);
+void TrustLink::on_notice(NodeId from, RegistryMark mark) {
+  if (!is_secure()) return;
+  lag_->hear(mark);
+  if (context_.view()->node(from)) notices_.record(from, since_boot());
 }
 
 /// Ends the doubt after a pause. Also, one notice from a group 0 that was wrongly created twice
@@ -181,19 +200,70 @@ void TrustLink::verify_notices() {
   });
 }
 
+// -- The lease.
+
+/// A read of group 0 renews the lease. Notices from a majority of the nodes do too, because users
+/// must be served while the registry has no leader. If one of those nodes had a change of access
+/// that this one lacks, its notice would make this node count as behind.
+void TrustLink::renew_lease(const registry::RegistryView& view) {
+  const env::MonotonicTime now = since_boot();
+  lag_->renew(read_at_);
+  if (now - read_at_ < kLeaseReadNs) return;
+  notices_.keep_only(registered_nodes(view));
+  lag_->renew(notices_.of_majority(view.nodes().size(), now));
+  if (context_.registry_state.leader == raft::kNoReplica) return;
+  if (std::exchange(is_renewing_, true)) return;
+  context_.read_barrier([this, now](const Status& status) {
+    is_renewing_ = false;
+    if (!status) return;
+    read_at_ = now;
+    update();
+  });
+}
+
+/// A node without a record counts as heard now, because it may have been before this node started.
+void TrustLink::note_contacts() {
+  const uint32_t worker = context_.host.worker_of(registry::kRegistryGroup);
+  const std::vector<NodeId> nodes = registered_nodes(*context_.view());
+  pulses_.keep_only(nodes);
+  for (const NodeId node : nodes) {
+    if (node == context_.self) continue;
+    if (context_.host.is_silent(worker, node) && pulses_.times().contains(node)) continue;
+    pulses_.record(node, context_.now());
+  }
+}
+
+Silences TrustLink::silences() {
+  note_contacts();
+  Silences found;
+  for (const auto& [node, time] : pulses_.times()) {
+    const int64_t seconds = std::min<int64_t>((context_.now() - time) / env::kSecond, UINT32_MAX);
+    if (seconds > 0) found.push_back({node, static_cast<uint32_t>(seconds)});
+  }
+  return found;
+}
+
 // -- Confirming a change.
 
-void TrustLink::check_enforcement(Callback<void(Status)> done) {
-  if (is_secure() && lag_->is_behind()) return done(copy_is_behind());
+bool TrustLink::is_refusing_users(const Status& failure) {
+  return failure.message() == refusing_users().message();
+}
+
+void TrustLink::check_enforcement(Callback<void(Result<Silences>)> done) {
+  if (is_secure() && lag_->is_behind()) {
+    // The node must not admit users again when it has reached an older state than the caller's.
+    lag_->note_pause();
+    return done(refusing_users());
+  }
   context_.read_barrier([this, done = std::move(done)](const Status& status) mutable {
     if (!status) return done(copy_is_behind());
-    if (!is_secure()) return done(Status::ok());
+    if (!is_secure()) return done(Silences());
     update();
     const RegistryMark mark = mark_of(*context_.view());
     poll([this, mark] { return is_confirmed_ && lag_->has_reached(mark); },
          context_.now() + kEnforcementNs,
-         [done = std::move(done)](bool is_enforced) mutable {
-           done(is_enforced ? Status::ok() : copy_is_behind());
+         [this, done = std::move(done)](bool is_enforced) mutable {
+           is_enforced ? done(silences()) : done(copy_is_behind());
          });
   });
 }

@@ -7,9 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "cluster/common/messages.h"
 #include "cluster/common/node_context.h"
 #include "cluster/controller.h"
 #include "cluster/lifecycle/registry_lag.h"
+#include "cluster/lifecycle/registry_lease.h"
 
 namespace multiraft::cluster {
 
@@ -28,9 +30,11 @@ class TrustLink {
   void adopt_revoked_keys(std::vector<std::string> keys, Task done);
 
   // -- Requests of other nodes (common/messages.h).
-  void on_notice(RegistryMark mark);
+  void on_notice(NodeId from, RegistryMark mark);
   /// Succeeds once this node enforces every change that was committed before the call.
-  void check_enforcement(Callback<void(Status)> done);
+  void check_enforcement(Callback<void(Result<Silences>)> done);
+  /// True for the failure of that check on a node that refuses users until it has caught up.
+  static bool is_refusing_users(const Status& failure);
 
  private:
   void watch();
@@ -41,6 +45,10 @@ class TrustLink {
   void require_old_changes(const registry::RegistryView& view);
   void announce(const registry::RegistryView& view, size_t nodes_max);
   void verify_notices();
+  void renew_lease(const registry::RegistryView& view);
+  void note_contacts();
+  Silences silences();
+  env::MonotonicTime since_boot() { return context_.env.clock().now_since_boot(); }
   /// Calls `done` with true once the condition holds, or with false at the deadline.
   void poll(Callback<bool()> condition, env::MonotonicTime deadline, Callback<void(bool)> done);
 
@@ -63,6 +71,11 @@ class TrustLink {
   RegistryMark aging_;     ///< The next such state, unless one changes access before.
   int aging_looks_ = 0;
   size_t next_node_ = 0;
+  // -- For the lease.
+  bool is_renewing_ = false;
+  env::MonotonicTime read_at_;  ///< When the latest successful read of group 0 began.
+  LastContacts notices_;
+  LastContacts pulses_;
 };
 
 }  // namespace multiraft::cluster

@@ -58,13 +58,14 @@ class TrustLinkTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.run_until([&] { return cluster_.ready(id); }));
   }
 
-  std::vector<NodeId> unconfirmed() {
-    std::optional<std::vector<NodeId>> nodes;
+  std::vector<NodeId> unconfirmed() { return ask_all_nodes().nodes; }
+  Unconfirmed ask_all_nodes() {
+    std::optional<Unconfirmed> nodes;
     cluster_.node(1).controller->find_unconfirmed_nodes(
         2 * env::kSecond, cluster_.caller(),
-        [&](const Result<std::vector<NodeId>>& found) { nodes = *found; });
+        [&](const Result<Unconfirmed>& found) { nodes = *found; });
     EXPECT_TRUE(cluster_.run_until([&] { return nodes.has_value(); }, 3 * env::kSecond));
-    return nodes.value_or(std::vector<NodeId>());
+    return nodes.value_or(Unconfirmed());
   }
 
   std::map<uint64_t, Security> nodes_;
@@ -76,6 +77,7 @@ TEST_F(TrustLinkTest, NodeThatMissesAChangeOfAccess_IsBehindWithinTwoSeconds) {
   ASSERT_TRUE(cluster_.propose(1, kPutUser).is_ok());
   EXPECT_THAT(unconfirmed(), ElementsAre(NodeId(3)));
   EXPECT_TRUE(nodes_[3].is_behind);
+  EXPECT_EQ(ask_all_nodes().seconds_max, 0U);
   cluster_.node(3).receives = true;
   EXPECT_TRUE(cluster_.run_until([&] { return !nodes_[3].is_behind; }));
   EXPECT_THAT(unconfirmed(), IsEmpty());
@@ -106,11 +108,43 @@ TEST_F(TrustLinkTest, RegistryWithoutALeader_MakesNoNodeBehind) {
   EXPECT_FALSE(nodes_[2].was_behind || nodes_[3].was_behind);
 }
 
-TEST_F(TrustLinkTest, PartitionedNode_IsUnconfirmed_AndKeepsServing) {
+TEST_F(TrustLinkTest, PartitionedNode_RefusesUsersByTheTimeThatACommandReports) {
   cluster_.node(3).connected = false;
   ASSERT_TRUE(cluster_.propose(1, kPutUser).is_ok());
-  EXPECT_THAT(unconfirmed(), ElementsAre(NodeId(3)));
+  const Unconfirmed found = ask_all_nodes();
+  EXPECT_THAT(found.nodes, ElementsAre(NodeId(3)));
+  ASSERT_EQ(found.seconds_max, 32U);
+  cluster_.run_for(15 * env::kSecond);
   EXPECT_FALSE(nodes_[3].was_behind);
+  cluster_.run_for(17 * env::kSecond);
+  EXPECT_TRUE(nodes_[3].is_behind);
+  cluster_.node(3).connected = true;
+  EXPECT_TRUE(cluster_.run_until([&] { return !nodes_[3].is_behind; }, 3 * env::kSecond));
+  EXPECT_FALSE(nodes_[1].was_behind || nodes_[2].was_behind);
+}
+
+TEST_F(TrustLinkTest, MajorityThatMeetsAgainWithoutALeader_AdmitsUsersAgain) {
+  cluster_.group(0).elects = false;
+  cluster_.kill(1);
+  cluster_.node(3).connected = false;
+  ASSERT_TRUE(cluster_.run_until([&] { return nodes_[2].is_behind && nodes_[3].is_behind; },
+                                 32 * env::kSecond));
+  cluster_.node(3).connected = true;
+  EXPECT_TRUE(cluster_.run_until([&] { return !nodes_[2].is_behind && !nodes_[3].is_behind; },
+                                 3 * env::kSecond));
+}
+
+TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimit) {
+  for (uint64_t id = 4; id <= 5; ++id) start(id);
+  for (uint64_t id = 3; id <= 5; ++id) cluster_.node(id).connected = false;
+  EXPECT_EQ(ask_all_nodes().seconds_max, std::nullopt);
+}
+
+TEST(Silences, HaveTheDocumentedBytes) {
+  const Silences silences = {{NodeId(3), 40}};
+  EXPECT_EQ(encode(silences).view(), std::string_view("\1\1\0\0\0\3\0\0\0\0\0\0\0\x28\0\0\0", 17));
+  EXPECT_EQ(*decode_silences(encode(silences)), silences);
+  EXPECT_THAT(*decode_silences(""), IsEmpty());
 }
 
 TEST_F(TrustLinkTest, NoticeOfAStateThatNeverComes_IsForgotten) {

@@ -16,10 +16,11 @@ Identity users_not_known(const security::Policy& policy) {
   const service::Error error{
       StatusCode::kUnavailable,
       policy.freshness() == security::Freshness::kBehind
-          ? "this node's copy of the registry is behind, so it cannot check credentials: use "
-            "another node. To examine this one, send it the admin token or its own certificate"
+          ? "this node's copy of the registry is behind, or the node is partitioned, so it cannot "
+            "check credentials: use another node. To examine this one, send it the admin token or "
+            "its own certificate"
           : "this node has not caught up with the users of the cluster yet: try again. If group 0 "
-            "has lost its majority, use the admin token, or a certificate of admin or of a node",
+            "has lost its majority, use the admin token, or the certificate of a node",
       {}};
   return {nullptr, api::status_problem(error, NodeId(), true)};
 }
@@ -35,11 +36,11 @@ bool has_irrevocable_key(const env::Peer& peer, const security::Policy& policy) 
 Identity Authenticator::identify(const Claim& claim) const {
   const env::Peer& peer = claim.peer;
   // The certificate may have been revoked by a change that this node lacks. If group 0 stays
-  // unreachable after a start, the admin and the nodes must still get in, so that they can recover
-  // it.
+  // unreachable after a start, the nodes must still get in, so that they can recover it.
   if (claim.authorization.empty() && !peer.fingerprint.empty()) {
     const security::Freshness freshness = policy_.freshness();
     if (freshness == security::Freshness::kStarting ||
+        (freshness == security::Freshness::kIsolated && !peer.is_node) ||
         (freshness == security::Freshness::kBehind && !has_irrevocable_key(peer, policy_))) {
       return users_not_known(policy_);
     }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 #include <utility>
-#include <vector>
 
 namespace multiraft::rest {
 namespace {
@@ -25,12 +24,16 @@ void await_confirmations(http::ExchangePtr exchange, Callback<void(http::Exchang
   Context& context = context_of(*exchange);
   if (context.options.security == nullptr) return respond(std::move(exchange));
   const int64_t wait_ns = wait_ns_of(*exchange);
-  auto report = [exchange = std::move(exchange),
-                 respond = std::move(respond)](const std::vector<NodeId>& nodes) mutable {
+  auto report = [exchange = std::move(exchange), respond = std::move(respond)](
+                    const service::Administration::Unconfirmed& found) mutable {
     if (exchange->is_abandoned()) return;
     std::string list;
-    for (const NodeId node : nodes) list += (list.empty() ? "" : ", ") + to_string(node);
+    for (const NodeId node : found.nodes) list += (list.empty() ? "" : ", ") + to_string(node);
     if (!list.empty()) exchange->response.add_header("Multiraft-Unconfirmed-Nodes", list);
+    if (!list.empty() && found.seconds_max) {
+      exchange->response.add_header("Multiraft-Unconfirmed-Seconds",
+                                    std::to_string(*found.seconds_max));
+    }
     respond(std::move(exchange));
   };
   context.admin.find_unconfirmed_nodes(wait_ns, std::move(report));

@@ -37,9 +37,16 @@ std::string key_table_text(const service::KeyTable& table) {
 }  // namespace
 
 void list_revocations(Call& call) {
-  const auto list = [](http::ExchangePtr exchange, const service::CertificateKeys& keys) {
-    fill_charged_text(*exchange, kJsonType, key_table_text(*keys));
-    exchange->finish();
+  bool confirms = false;
+  if (std::string wrong = call.query.take_flag("confirm", confirms); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  const auto list = [confirms](http::ExchangePtr exchange, const service::CertificateKeys& keys) {
+    const auto send = [keys](http::ExchangePtr ready) {
+      fill_charged_text(*ready, kJsonType, key_table_text(*keys));
+      ready->finish();
+    };
+    confirms ? await_confirmations(std::move(exchange), send) : send(std::move(exchange));
   };
   call.context.admin.list_revocations(call.caller, if_ok(std::move(call.exchange), list));
 }

@@ -56,9 +56,7 @@ class FakeAdministration final : public service::Administration {
   void list_users(const Caller&, Callback<void(service::Reply<service::Users>)> done) override {
     done({known_users(), {}});
   }
-  void find_unconfirmed_nodes(int64_t, Callback<void(std::vector<NodeId>)> done) override {
-    done({});
-  }
+  void find_unconfirmed_nodes(int64_t, Callback<void(Unconfirmed)> done) override { done({}); }
   void health(Callback<void(const service::Health&)> done) override;
   void check_stop(service::StopRequest request,
                   Callback<void(service::Reply<service::StopVerdict>)> done) override;
