@@ -121,7 +121,10 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
   start_expiry();
   stores_->start({options_.id, &node_.host(), admission_.get(),
                   [this] { return node_.controller().view(); }, election_ns, request_timeout_ns,
-                  [this] { return services_[0]->version_wait(); }});
+                  [this]() -> std::optional<std::string> {
+                    if (awaits_epoch_) return "the node has started from a copy, and is not ready";
+                    return services_[0]->version_wait();
+                  }});
   epochs_.start([this] {
     set_closed(awaits_epoch_, false);
     is_open_ = true;

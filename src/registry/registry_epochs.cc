@@ -1,9 +1,10 @@
-// The epoch of the cluster, and what its beginning means for the records of backups.
+// The epoch of the cluster, and what its beginning means for stores and the records of backups.
 
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "registry/epoch.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
@@ -37,6 +38,15 @@ RegistryOutcome Registry::run(const BeginEpoch& c) {
   edit().epoch_ = {present.number + 1, c.id, c.previous, c.now_ms, c.cause};
   // A restore continues the log of this cluster, so a backup that has followed it can continue too.
   if (c.cause == EpochCause::kRestore) return done();
+  if (has_feature(view_->cluster_version(), Feature::kRisingStores)) {
+    // As after a takeover, each store then jumps and compacts before it serves again.
+    const auto stores = view_->stores();
+    for (const auto& [port, id] : *stores) {
+      GroupRecord group = *view_->group(id);
+      group.store->epoch = group.store->version = new_lasting_version();
+      edit().put_group(std::move(group));
+    }
+  }
   BackupTable backups = *view_->backups();
   for (BackupRecord& backup : backups) {
     if (backup.details.location_id.empty()) continue;

@@ -42,7 +42,7 @@ struct StoreRecord {
   StoreSettings settings;
   /// Part of etcd's cluster id. Never 0, and new for each store that is created or restored.
   uint64_t id = 0;
-  uint64_t epoch = 0;    ///< The registry's version at the creation or the last takeover.
+  uint64_t epoch = 0;    ///< The registry's version at the creation, last takeover or copy.
   uint64_t version = 0;  ///< The registry's version at the last change of this record.
   /// The store is being filled from a backup. It has no open port and proposes nothing by itself.
   bool restoring = false;

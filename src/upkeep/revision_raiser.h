@@ -2,7 +2,7 @@
 // After the state directories of a cluster were replaced by copies, raises the revisions of the
 // ranges and explicit groups that have a replica on this node above all that were issued before.
 // That also ends their watch histories, and it drops their pins. Stores count revisions of their
-// own, and are left out.
+// own, and jump because the epoch has changed their records.
 //
 // Every node runs one once it has its replicas (node/epoch_keeper.h). It keeps nothing on disk:
 // after a crash it starts again, and finds the groups that are raised already

@@ -57,7 +57,8 @@ struct StoresNode {
   RegistrySource registry;
   int64_t election_ns = 0;
   int64_t request_timeout_ns = 0;
-  /// Says what the node waits for while the cluster version is too low for serving. Any thread.
+  /// Says what the node waits for while the cluster version is too low for serving, or while it
+  /// lacks the epoch of a start from copies. Any thread.
   std::function<std::optional<std::string>()> version_wait = [] { return std::nullopt; };
 };
 
