@@ -20,8 +20,9 @@ class RecoveryMarks {
   void supersede(const std::vector<GroupId>& groups, uint32_t next_serial);
   bool is_superseded(GroupId group, ReplicaId replica) const;
 
-  /// Records that a replica whose serial number came from a lost registry has left its group. At
-  /// the limit the oldest is forgotten, so that its node would keep it.
+  /// Records that a replica whose serial number came from a lost registry has left its group, or
+  /// another one while it was disputed (RegistryView::is_disputed()). At the limit the oldest is
+  /// forgotten.
   void add_departed(ReplicaId replica);
   bool has_departed(ReplicaId replica) const;
 

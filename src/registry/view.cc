@@ -171,11 +171,30 @@ bool RegistryView::has_lost_serial(ReplicaId replica) const {
   });
 }
 
+/// True while the replicas differ, unless a majority has outvoted this member.
+static bool may_have_right_copy(const GroupRecord& group, const MemberRecord& member) {
+  return group.agreement == Agreement::kNoMajority ||
+         (group.agreement == Agreement::kMinorityDiffers && !member.differs && member.confirmed);
+}
+
+bool RegistryView::is_disputed(GroupId id, ReplicaId replica) const {
+  if (const GroupRecord* record = group(id)) {
+    if (record->agreement == Agreement::kNoMajority) return true;
+    const MemberRecord* member = record->member(replica);
+    if (member && may_have_right_copy(*record, *member)) return true;
+  }
+  // This holds for a node that was down until the remaining replicas were found equal.
+  return !has_lost_serial(replica) && recovery_marks_->has_departed(replica);
+}
+
 /// Every change of a record passes here, so no command can drop a member without a trace.
 void RegistryView::mark_departures(const GroupRecord& before, const GroupRecord* after) {
   if (!has_feature(cluster_version_, Feature::kRecoveryMarks)) return;
   for (const MemberRecord& member : before.members) {
-    if (!has_lost_serial(member.replica) || (after && after->member(member.replica))) continue;
+    const bool is_disputed = after && may_have_right_copy(before, member) &&
+                             has_feature(cluster_version_, Feature::kAcceptedLosses);
+    if (!has_lost_serial(member.replica) && !is_disputed) continue;
+    if (after && after->member(member.replica)) continue;
     if (recovery_marks_->is_superseded(before.id, member.replica)) continue;
     auto marks = std::make_shared<RecoveryMarks>(*recovery_marks_);
     marks->add_departed(member.replica);

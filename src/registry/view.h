@@ -134,6 +134,9 @@ class RegistryView {
   /// True if the replica is older than a recovery of its group. It may then have acknowledged
   /// writes that the group lacks, so its node must set it aside before it destroys it.
   bool is_superseded(GroupId group, ReplicaId replica) const;
+  /// For a replica that leaves: true if the replicas differed, and its state may be the right one.
+  /// Its node must then set it aside too.
+  bool is_disputed(GroupId group, ReplicaId replica) const;
   /// True if a lost registry has added the replica to this group, and this registry can still enter
   /// it as a member.
   bool is_unlisted(const GroupRecord& group, ReplicaId replica) const;

@@ -269,7 +269,8 @@ void ReplicaReconciler::doom(GroupId group, Local& local) {
   const ReplicaId replica = local.hosted;
   // Newer ranges cover the keys of a range that the registry has lost, but may lack its writes.
   const bool is_lost = local.unknown && !context_.followed->group(group);
-  if (!is_lost && !context_.followed->is_superseded(group, replica)) {
+  if (!is_lost && !context_.followed->is_superseded(group, replica) &&
+      !context_.followed->is_disputed(group, replica)) {
     doomed_.emplace(replica.serial(), group);
     return;
   }

@@ -128,8 +128,7 @@ void CopySaver::end_first(const Result<bool>& is_saved) {
   Request request = std::move(queue_.front());
   queue_.pop_front();
   if (!queue_.empty()) start_next();
-  const std::string copy =
-      "group " + to_string(request.group) + ": this node's copy from before a recovery ";
+  const std::string copy = "group " + to_string(request.group) + ": this node's former copy ";
   if (!is_saved) {
     context_.log(raft::LogLevel::kError,
                  copy + "cannot be set aside, so the node keeps the replica and will retry: " +

@@ -1,5 +1,6 @@
 #pragma once
-// Writes the state of a replica to the SetAsideStore before a recovery discards it.
+// Writes the state of a replica to the SetAsideStore before a recovery, or an operator's choice
+// among replicas that differ, discards it.
 
 #include <cstdint>
 #include <deque>

@@ -74,7 +74,7 @@ void add_set_aside_copies(const registry::RegistryView& view, const nodes::Repor
   }
   if (holders.count() == 0) return;
   problems.push_back({"copies_set_aside",
-                      "nodes with copies that a recovery has set aside: " + holders.text(),
+                      "nodes with copies that were set aside: " + holders.text(),
                       "They may hold writes that the cluster lacks. Export what you need and then "
                       "delete them, starting with",
                       "multiraftctl set-aside list", /*is_outage=*/false, /*is_notice=*/true});
