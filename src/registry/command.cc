@@ -152,7 +152,10 @@ struct CommandFields {
   }
   void operator()(RecordCopy& c) { io(c.group, c.node); }
   void operator()(GiveUpNodes& c) { io(c.nodes, c.successors); }
-  void operator()(FillGap& c) { io(c.start, c.end, c.lost, c.lost_version, c.heir, c.nodes); }
+  void operator()(FillGap& c) {
+    io(c.start, c.end, c.lost, c.lost_version, c.heir, c.nodes);
+    unless_default(c.emptied_ms);
+  }
   void operator()(PutUser& c) {
     io(c.name, c.grants);
     last(c.precondition);
@@ -315,6 +318,13 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (const auto* recovery = std::get_if<RecoverGroups>(&command);
       recovery && recovery->keeps_takeovers) {
     return version_of(Feature::kSingleTakeovers);
+  }
+  if (const auto* gap = std::get_if<FillGap>(&command); gap && gap->emptied_ms != 0) {
+    return version_of(Feature::kAcceptedLosses);
+  }
+  if (const auto* restore = std::get_if<UpdateRestore>(&command);
+      restore && restore->action == UpdateRestore::Action::kAdopt) {
+    return version_of(Feature::kAcceptedLosses);
   }
   if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
     return version_of(Feature::kCompactFeeds);

@@ -433,6 +433,8 @@ struct FillGap {
   uint64_t lost_version = 0;  ///< Of its borders.
   GroupId heir = {};
   std::vector<NodeId> nodes = {};  ///< Nodes that are alive, for the replicas of a new range.
+  /// If the keys start empty: the time of the recovery. They then get a fence of kLossHolder.
+  uint64_t emptied_ms = 0;
   friend bool operator==(const FillGap&, const FillGap&) = default;
 };
 

@@ -21,6 +21,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "replicas_stopped",
     "restore_incomplete",
     "write_fence",
+    "keys_lost",
     "no_ready_node",
     "no_quorum",
     "registry_unavailable",
