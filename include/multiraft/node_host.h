@@ -206,12 +206,15 @@ class NodeHost {
   // -- After a disaster.
 
   /// Lets the registry and each group that has no majority without the `lost` nodes continue from
-  /// its best survivor; ranges without one start empty. **Acknowledged writes can be lost.**
+  /// its best survivor. **Acknowledged writes can be lost.**
   /// kConflict: no group needs this, a lost node answers, or another node does not. kUnavailable:
   /// the registry has no leader for another reason.
   virtual Result<RecoveryReport> unsafe_recover(std::vector<NodeId> lost, RepairMode mode) = 0;
   /// Adds the groups that have replicas but are missing from the registry.
   virtual Result<RebuildReport> unsafe_rebuild_registry(RepairMode mode) = 0;
+  /// Lets the keys that have lost their last copy start empty. After a repair, they return
+  /// kUnavailable until this call, or until they are restored.
+  virtual Status unsafe_accept_lost_keys() = 0;
 
  protected:
   /// Calls `look` on the worker thread of the group and waits for it.

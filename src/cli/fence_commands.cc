@@ -1,4 +1,4 @@
-// fence: the write fences that rollbacks have set.
+// fence: the write fences that rollbacks have set, and the fences around lost keys.
 
 #include <absl/strings/str_cat.h>
 
@@ -6,6 +6,7 @@
 
 #include "cli/session.h"
 #include "continuous/fence_client.h"
+#include "registry/fence.h"
 
 namespace multiraft::cli {
 namespace {
@@ -41,18 +42,34 @@ Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
   return Exit::kOk;
 }
 
+/// `id` is that of a fence around lost keys, or "lost" for all of them.
+Exit accept_losses(Session& session, const continuous::FenceList& list, const std::string& id) {
+  bool is_found = false;
+  for (const Fence& fence : list.fences) {
+    if (fence.holder != registry::kLossHolder || (id != "lost" && id != fence.id)) continue;
+    is_found = true;
+    const Status lifted = continuous::lift_fence(session.client(), fence);
+    if (!lifted) return explain_backup_error(session, lifted);
+  }
+  if (is_found || id == "lost") return Exit::kOk;
+  return session.fail(Exit::kNotFound,
+                      "there is no fence " + id + " around lost keys; fence list shows them");
+}
+
 Exit run_fence_lift(Session& session, const Arguments& arguments) {
   continuous::FenceList list;
   if (const auto failure = continuous::list_fences(session.client(), list)) {
     const Exit exit = session.judge(*failure).exit;
     return exit == Exit::kOk ? explain_backup_error(session, backup::status_of(*failure)) : exit;
   }
+  if (arguments.has("accept-loss")) return accept_losses(session, list, arguments.text("FENCE"));
   const auto found = std::ranges::find(list.fences, arguments.text("FENCE"), &Fence::id);
   if (found == list.fences.end()) {
     return session.fail(Exit::kNotFound, "there is no fence " + arguments.text("FENCE") +
                                              " on keys that you may write; fence list shows them");
   }
   Fence fence = *found;
+  if (fence.holder == registry::kLossHolder) return session.fail(Exit::kPrecondition, fence.note);
   const auto is_refused = [&] {
     return fence.phase == Fence::Phase::kAll && !arguments.has("half-applied");
   };
@@ -78,15 +95,16 @@ Exit run_fence_lift(Session& session, const Arguments& arguments) {
 
 std::vector<Command> fence_commands() {
   return {{"fence list",
-           "Lists the write fences of rollbacks, with the commands that finish or undo them.",
+           "Lists the fences of rollbacks and of lost keys, with the commands that end them.",
            {},
            {},
            run_fence_list,
            kShowsCluster},
           {"fence lift",
            "Removes a write fence, and stops the rollback that has set it.",
-           {{"FENCE", "its id, as fence list shows it"}},
-           {{"half-applied", "", "even if the rollback has begun to change keys"}},
+           {{"FENCE", "its id, as fence list shows it; with --accept-loss also lost, for all"}},
+           {{"half-applied", "", "even if the rollback has begun to change keys"},
+            {"accept-loss", "", "let keys that have lost their last copy start empty"}},
            run_fence_lift,
            kUsesCluster}};
 }

@@ -76,8 +76,9 @@ void explain_losses(Session& session, const json::value& answer, bool removes, u
   if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
     session.complain(
         "these keys start empty: " + json::serialize(emptied) +
-        ". backup restore DIR --start KEY --end KEY restores them" + at +
-        ". After the recovery, set-aside list shows whether a node has kept an older copy");
+        ". From cluster version 7, they stay closed until you restore them, or run fence lift lost "
+        "--accept-loss. backup restore DIR --start KEY --end KEY restores them" +
+        at + ". After the recovery, set-aside list shows whether a node has kept an older copy");
   }
   if (const json::array& inherited = list_in(answer, "inherited"); !inherited.empty()) {
     session.complain(
@@ -251,9 +252,9 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
   session.show_rows(columns, plan, "groups");
   const bool fills = !list_in(plan, "holes").empty() && list_in(plan, "silent").empty();
   if ((groups == 0 && !fills) || arguments.has("dry-run")) return Exit::kOk;
-  const std::string consequences = std::to_string(groups) +
-                                   " groups are entered in the registry as shown." +
-                                   (fills ? " Keys of which no node has a copy start empty." : "");
+  const std::string consequences =
+      std::to_string(groups) + " groups are entered in the registry as shown." +
+      (fills ? " Keys of which no node has a copy start empty, behind a fence." : "");
   const Exit confirmed =
       confirm_plan(session, arguments, consequences, planned, rebuild_request(true));
   return confirmed == Exit::kOk ? session.call(rebuild_request(false)).exit : confirmed;

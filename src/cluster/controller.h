@@ -118,6 +118,8 @@ class Controller final : public host::HostListener {
   bool has_stores() const { return registry_.has_stores(); }
   /// The same for a restore that is running or was interrupted.
   bool has_unfinished_restore() const { return registry_.has_unfinished_restore(); }
+  /// The same for a fence around lost keys.
+  bool has_lost_keys() const { return registry_.has_lost_keys(); }
   const ServingGate& serving_gate() const { return serving_gate_; }
 
   /// Starts a change that may take a while, and waits for its end as long as the options say.

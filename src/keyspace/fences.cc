@@ -193,6 +193,14 @@ void Fences::lift(const Caller& caller, uint64_t id, std::string holder, FenceSt
     if (auto refused = authorize_for_fence(caller, fence.start, fence.end)) {
       return done({{*refused}});
     }
+    if (fence.is_loss()) {
+      // Naming this holder is how the caller accepts the loss.
+      if (holder != fence.holder) {
+        return done({{service::Error{StatusCode::kConflict, fence.note, {}, kFenceTakenOver}}});
+      }
+      return record_fence(ranges, caller, {.action = UpdateFence::Action::kRemove, .id = fence.id},
+                          std::move(done));
+    }
     // A lift cannot be undone, so anybody may finish it.
     if (fence.phase == FencePhase::kLifting) {
       return complete_fence(ranges, caller, FenceAction::kLift, fence, std::move(done));

@@ -94,6 +94,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   std::vector<NodeStatus> nodes() override;
 
   Result<RecoveryReport> unsafe_recover(std::vector<NodeId> lost, RepairMode mode) override;
+  Status unsafe_accept_lost_keys() override;
   Result<RebuildReport> unsafe_rebuild_registry(RepairMode mode) override;
 
  private:
@@ -432,6 +433,22 @@ Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, Re
   }
   report.gone = result->plan.gone;
   return report;
+}
+
+Status EmbeddedNode::unsafe_accept_lost_keys() {
+  if (stopped_) return cancelled();
+  const auto view = node_.controller().view();
+  for (const registry::FenceRecord& fence : view->fences().fences) {
+    if (!fence.is_loss()) continue;
+    const auto result = await<cluster::ChangeResult>([&](auto filler) {
+      node_.controller().change(
+          registry::UpdateFence{.action = registry::UpdateFence::Action::kRemove, .id = fence.id},
+          {}, node_.host().executor(0), std::move(filler));
+    });
+    if (!result) return cancelled();
+    MR_RETURN_IF_ERROR(result->status);
+  }
+  return Status::ok();
 }
 
 Result<RebuildReport> EmbeddedNode::unsafe_rebuild_registry(RepairMode mode) {

@@ -18,6 +18,10 @@ inline constexpr size_t kFenceNoteBytesMax = 2048;
 inline constexpr size_t kFormerHoldersMax = 64;
 /// Holds the fences during which a recovery has run, because that may have lost their writes.
 inline constexpr std::string_view kRecoveryHolder = "recovery";
+/// Holds the fences around keys that have lost their last copy. The ranges do not know these
+/// fences, because restores and backups must pass them; service/loss_gate.h enforces them.
+inline constexpr std::string_view kLossHolder = "lost-keys";
+inline constexpr size_t kLossFencesMax = 1024;
 
 /// The phase of a fence only rises.
 enum class FencePhase : uint8_t {
@@ -38,6 +42,8 @@ struct FenceRecord {
   std::string note = {};     ///< For operators. It has no control characters but line feeds.
   uint64_t created_ms = 0;
 
+  /// Such a fence never changes. It is removed, or replaced by others with new ids.
+  bool is_loss() const { return holder == kLossHolder; }
   /// An empty `behind` is the end of the keyspace.
   bool overlaps(std::string_view first, std::string_view behind) const {
     return (end.empty() || first < end) && (behind.empty() || start < behind);
@@ -48,7 +54,8 @@ struct FenceRecord {
 };
 
 struct FenceTable {
-  std::vector<FenceRecord> fences = {};  ///< Oldest first. They never overlap.
+  /// Oldest first. Two of them overlap only if exactly one is around lost keys.
+  std::vector<FenceRecord> fences = {};
   /// Tokens follow the clock, so they also exceed those of a registry that was lost.
   uint64_t last_token = 0;
   /// The latest holders that have lost or lifted a fence. Their delayed commands are refused.
@@ -57,6 +64,11 @@ struct FenceTable {
   /// These return null if there is none.
   const FenceRecord* find(uint64_t id) const;
   const FenceRecord* held_by(std::string_view holder) const;
+  size_t loss_count() const;
+  /// Fences the lost keys [start, end), together with the lost keys next to them.
+  void close_lost_keys(std::string start, std::string end, uint64_t lost_ms);
+  /// Opens the lost keys in [start, end), unless they were lost no later than `saved_ms`.
+  void open_lost_keys(const std::string& start, const std::string& end, uint64_t saved_ms);
   /// True if commands can have produced it.
   bool is_valid() const;
   friend bool operator==(const FenceTable&, const FenceTable&) = default;
@@ -74,7 +86,8 @@ struct UpdateFence {
     /// Sets FenceRecord::is_enforced, if the fence still has this holder and phase. In the phase
     /// kWrites, that requests a restore point from every backup agent.
     kConfirm,
-    /// Deletes the record of a fence in the phase kLifting. Succeeds if there is no such record.
+    /// Deletes the record of a fence in the phase kLifting, or accepts the loss of its keys.
+    /// Succeeds if there is no such record.
     kRemove,
   };
   Action action = Action::kCreate;

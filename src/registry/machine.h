@@ -28,9 +28,10 @@ class RegistryEngine final : public StateMachineEngine {
     MutexLock lock(mutex_);
     return view_;
   }
-  /// These two take no lock.
+  /// These take no lock.
   bool has_stores() const { return has_stores_; }
   bool has_unfinished_restore() const { return has_unfinished_restore_; }
+  bool has_lost_keys() const { return has_lost_keys_; }
 
  private:
   friend class RegistryStateMachine;
@@ -42,6 +43,7 @@ class RegistryEngine final : public StateMachineEngine {
       std::make_shared<const RegistryView>();
   std::atomic<bool> has_stores_{false};
   std::atomic<bool> has_unfinished_restore_{false};
+  std::atomic<bool> has_lost_keys_{false};
   RegistryStateMachine* open_ = nullptr;
 };
 

@@ -162,6 +162,9 @@ class Registry {
   RegistryOutcome run(const UpdateFence& command);
   /// After each command: if it may have lost writes, no holder may finish as if it had not.
   void interrupt_fences(const RegistryCommand& command);
+  void close_lost_keys(const std::string& start, const std::string& end, uint64_t lost_ms);
+  /// For a restore that finishes, while it still has its scope.
+  void open_restored_keys(const RestoreRecord& restore);
 
   // -- registry_feeds.cc
   RegistryOutcome run(const PutFeed& command);

@@ -60,6 +60,23 @@ void hand_fence_over(FenceTable& table, FenceRecord& fence, std::string holder, 
   fence.is_enforced = false;
 }
 
+void add_loss_fence(FenceTable& table, std::string start, std::string end, uint64_t lost_ms) {
+  const uint64_t token = take_fence_token(table, lost_ms);
+  table.fences.push_back(
+      {.id = token,
+       .token = token,
+       .start = std::move(start),
+       .end = std::move(end),
+       .holder = std::string(kLossHolder),
+       .phase = FencePhase::kAll,
+       .is_enforced = true,
+       .note = "These keys have lost their last copy. Restore them with multiraftctl backup "
+               "restore DIR --start KEY --end KEY, or let them start empty with multiraftctl fence "
+               "lift " +
+               std::to_string(token) + " --accept-loss",
+       .created_ms = lost_ms});
+}
+
 RegistryOutcome create_fence(FenceTable& table, const UpdateFence& c,
                              const RestoreRecord* restore) {
   if (const FenceRecord* own = table.held_by(c.holder)) {
@@ -78,7 +95,7 @@ RegistryOutcome create_fence(FenceTable& table, const UpdateFence& c,
   if (restore != nullptr && restore->covers_keys(c.start, c.end)) {
     return refuse(RegistryCode::kFenceOverlaps, explain(*restore));
   }
-  if (table.fences.size() == kFencesMax) {
+  if (table.fences.size() - table.loss_count() == kFencesMax) {
     return exhausted("the cluster has " + std::to_string(kFencesMax) +
                      " fences, its limit: wait for one to end, or see multiraftctl fence list");
   }
@@ -123,6 +140,11 @@ RegistryOutcome update_fences(FenceTable& table, const UpdateFence& c,
     return not_found("there is no fence " + std::to_string(c.id) +
                      "; multiraftctl fence list shows them");
   }
+  if (fence->is_loss()) {
+    if (c.action != Action::kRemove) return refuse(RegistryCode::kFenceTakenOver, fence->note);
+    table.fences.erase(fence);
+    return done();
+  }
   if (c.action == Action::kChange) return change_fence(table, *fence, c);
   if (c.action == Action::kConfirm) {
     if (fence->holder != c.holder) return fence_taken_over();
@@ -148,8 +170,43 @@ const FenceRecord* FenceTable::held_by(std::string_view holder) const {
   return found != fences.end() ? &*found : nullptr;
 }
 
+size_t FenceTable::loss_count() const {
+  return static_cast<size_t>(std::ranges::count_if(fences, &FenceRecord::is_loss));
+}
+
+void FenceTable::close_lost_keys(std::string start, std::string end, uint64_t lost_ms) {
+  // The joined fence has the earliest time, so only a backup from before all losses opens it.
+  std::erase_if(fences, [&](const FenceRecord& other) {
+    const bool touches =
+        (other.end.empty() || start <= other.end) && (end.empty() || other.start <= end);
+    if (!other.is_loss() || !touches) return false;
+    start = std::min(start, other.start);
+    end = end.empty() || other.end.empty() ? std::string() : std::max(end, other.end);
+    lost_ms = std::min(lost_ms, other.created_ms);
+    return true;
+  });
+  add_loss_fence(*this, std::move(start), std::move(end), lost_ms);
+}
+
+void FenceTable::open_lost_keys(const std::string& start, const std::string& end,
+                                uint64_t saved_ms) {
+  for (const FenceRecord& fence : std::vector<FenceRecord>(fences)) {
+    if (!fence.is_loss() || !fence.overlaps(start, end)) continue;
+    if (saved_ms != 0 && fence.created_ms <= saved_ms) continue;
+    const bool has_left = fence.start < start;
+    const bool has_right = !end.empty() && (fence.end.empty() || end < fence.end);
+    if (has_left && has_right && loss_count() == kLossFencesMax) continue;
+    std::erase(fences, fence);
+    if (has_left) add_loss_fence(*this, fence.start, start, fence.created_ms);
+    if (has_right) add_loss_fence(*this, end, fence.end, fence.created_ms);
+  }
+}
+
 bool FenceTable::is_valid() const {
-  if (fences.size() > kFencesMax || former_holders.size() > kFormerHoldersMax) return false;
+  if (loss_count() > kLossFencesMax || fences.size() - loss_count() > kFencesMax ||
+      former_holders.size() > kFormerHoldersMax) {
+    return false;
+  }
   for (size_t i = 0; i < fences.size(); ++i) {
     const FenceRecord& fence = fences[i];
     if (!is_fence_span(fence.start, fence.end) || !is_feed_name(fence.holder) ||
@@ -158,7 +215,10 @@ bool FenceTable::is_valid() const {
       return false;
     }
     for (size_t j = 0; j < i; ++j) {
-      if (fences[j].id >= fence.id || fences[j].overlaps(fence.start, fence.end)) return false;
+      if (fences[j].id >= fence.id) return false;
+      if (fences[j].is_loss() == fence.is_loss() && fences[j].overlaps(fence.start, fence.end)) {
+        return false;
+      }
     }
   }
   return last_token < kFenceTokenMax && std::ranges::all_of(former_holders, is_feed_name);
@@ -167,7 +227,9 @@ bool FenceTable::is_valid() const {
 std::string fault_of(const UpdateFence& update) {
   if (update.action == UpdateFence::Action::kRemove) return {};
   if (!is_feed_name(update.holder)) return "the holder of a fence " + feed_name_rule();
-  if (update.holder == kRecoveryHolder) return "this holder is reserved: choose another";
+  if (update.holder == kRecoveryHolder || update.holder == kLossHolder) {
+    return "this holder is reserved: choose another";
+  }
   if (!is_fence_span(update.start, update.end)) {
     return "the end of a fence must be greater than its start, and neither may exceed 4 KiB";
   }
@@ -195,10 +257,29 @@ RegistryOutcome Registry::run(const UpdateFence& c) {
   return outcome;
 }
 
+void Registry::close_lost_keys(const std::string& start, const std::string& end, uint64_t lost_ms) {
+  FenceTable table = view_->fences();
+  table.close_lost_keys(start, end, lost_ms);
+  edit().fences_ = std::make_shared<const FenceTable>(std::move(table));
+}
+
+void Registry::open_restored_keys(const RestoreRecord& restore) {
+  FenceTable table = view_->fences();
+  // A backup that this cluster has saved after a loss has the empty range.
+  const uint64_t saved_ms =
+      restore.source.cluster == view_->cluster() ? restore.source.taken_ms : 0;
+  if (restore.is_full()) table.open_lost_keys({}, {}, saved_ms);
+  for (const RestoreSpan& span : restore.scope.spans) {
+    table.open_lost_keys(span.start, span.end, saved_ms);
+  }
+  edit().fences_ = std::make_shared<const FenceTable>(std::move(table));
+}
+
 void Registry::interrupt_fences(const RegistryCommand& command) {
   if (view_->fences().fences.empty() || !may_lose_writes(command)) return;
   FenceTable table = view_->fences();
   for (FenceRecord& fence : table.fences) {
+    if (fence.is_loss()) continue;
     hand_fence_over(table, fence, std::string(kRecoveryHolder), /*now_ms=*/0);
   }
   edit().fences_ = std::make_shared<const FenceTable>(std::move(table));

@@ -257,6 +257,11 @@ RegistryOutcome Registry::run(const FillGap& c) {
   if (!is_as_named || !is_gap_without(view_->ranges(), c)) {
     return stale("the boundaries of the ranges have changed");
   }
+  if (c.emptied_ms != 0 && view_->fences().loss_count() == kLossFencesMax) {
+    return exhausted(
+        "too many spans of keys are lost: restore some of them or accept their loss, "
+        "as multiraftctl fence list shows");
+  }
   // Whoever remembers an owner of these keys must take the new one for newer.
   uint64_t version = std::max(lost ? lost->version : 0, heir ? heir->version : 0);
   if (!lost) {
@@ -280,6 +285,7 @@ RegistryOutcome Registry::run(const FillGap& c) {
   range.range = std::move(borders);
   edit().put_group(std::move(range));
   drop_broken_merges();
+  if (c.emptied_ms != 0) close_lost_keys(c.start, c.end, c.emptied_ms);
   return done();
 }
 
@@ -299,6 +305,7 @@ void Registry::erase_lost_range(GroupId id) {
 
 void Registry::become_cluster(const RestoreRegistry& c) {
   RegistryView& view = edit();
+  const bool had_keys = view.ranges().size() > 0;
   view.cluster_ = c.new_cluster;
   view.operations_ = {};
   view.erase_remaining([](const RemainingReplica&) { return true; });
@@ -333,6 +340,11 @@ void Registry::become_cluster(const RestoreRegistry& c) {
     }
   }
   drop_broken_merges();
+  // A cluster without any range has no gaps, but gets an empty first range at once.
+  if (had_keys && view_->ranges().size() == 0 &&
+      has_feature(view_->cluster_version(), Feature::kAcceptedLosses)) {
+    close_lost_keys({}, {}, /*lost_ms=*/0);
+  }
 }
 
 }  // namespace multiraft::registry

@@ -38,6 +38,7 @@ RegistryOutcome start_run(const UpdateRestore& c, Restores& restores) {
       c.run - c.previous_run < kRestoreRunStep) {
     return invalid("the number of the run is too high, or not far enough above the previous one");
   }
+  if (!restores.empty() && restores.back().is_adopted()) restores.pop_back();
   RestoreRecord* const last = restores.empty() ? nullptr : &restores.back();
   const bool is_unfinished = last != nullptr && last->state == RestoreState::kUnfinished;
   const bool is_same = is_unfinished && last->source == c.source;
@@ -80,8 +81,22 @@ RegistryOutcome end_run(uint64_t run, RestoreState state, Restores& restores) {
   return done();
 }
 
+RegistryOutcome adopt_run(const UpdateRestore& c, Restores& restores) {
+  if (c.run > kRestoreRunMax) return invalid("the number of the run is too high");
+  const auto is_in_the_way = [&c](const RestoreRecord& each) {
+    return each.state == RestoreState::kUnfinished ||
+           (each.first_run <= c.run && c.run <= each.run);
+  };
+  if (std::ranges::any_of(restores, is_in_the_way)) return nothing_to_do();
+  if (restores.size() == kRestoresKeptMax) forget_one_restore(restores);
+  restores.push_back(
+      {c.run, c.run, RestoreState::kUnfinished, kUnknownSource, {}, {}, 0, c.now_ms});
+  return done();
+}
+
 RegistryOutcome update_restores(const UpdateRestore& c, Restores& restores) {
   using Action = UpdateRestore::Action;
+  if (c.action == Action::kAdopt) return adopt_run(c, restores);
   if (c.action == Action::kAdvance) return advance_run(c, restores);
   if (c.action == Action::kFinish) return end_run(c.run, RestoreState::kFinished, restores);
   if (c.action == Action::kAbandon) return end_run(c.run, RestoreState::kAbandoned, restores);
@@ -110,12 +125,18 @@ bool RestoreRecord::covers_keys(std::string_view start, std::string_view end) co
 }
 
 std::string summary_of(const RestoreRecord& restore) {
+  if (restore.is_adopted()) return "a recovery has lost the record of an unfinished restore";
   return std::string(restore.is_full() ? "a full" : "a partial") +
          " restore of a backup has not finished (" + std::to_string(restore.position.file) +
          " of " + std::to_string(restore.files) + " files are done)";
 }
 
 std::string explain(const RestoreRecord& restore) {
+  if (restore.is_adopted()) {
+    return summary_of(restore) +
+           ", so some keys may be missing. Run the same multiraftctl backup restore command with "
+           "--merge, or accept the loss with multiraftctl backup abandon";
+  }
   return summary_of(restore) +
          ". If it was interrupted, run the same multiraftctl backup restore command with "
          "--continue, or abandon it with multiraftctl backup abandon";
@@ -136,11 +157,12 @@ RegistryOutcome Registry::run(const UpdateRestore& c) {
   if (!outcome.changed) return outcome;
   for (const FenceRecord& fence : view_->fences().fences) {
     if (c.action != UpdateRestore::Action::kBegin) break;
-    if (!restores.back().covers_keys(fence.start, fence.end)) continue;
+    if (fence.is_loss() || !restores.back().covers_keys(fence.start, fence.end)) continue;
     return conflict("the fence " + std::to_string(fence.id) +
                     " covers some of these keys. multiraftctl fence list shows how to finish or "
                     "lift it");
   }
+  if (c.action == UpdateRestore::Action::kFinish) open_restored_keys(view_->restores().back());
   const bool ends_full_restore =
       c.action == UpdateRestore::Action::kFinish && restores.back().is_full();
   if (ends_full_restore && has_feature(view_->cluster_version(), Feature::kEpochs)) {

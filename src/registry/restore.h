@@ -45,6 +45,9 @@ struct RestoreSource {
   friend bool operator==(const RestoreSource&, const RestoreSource&) = default;
 };
 
+/// The source of a restore whose record a recovery has lost (UpdateRestore::Action::kAdopt).
+inline constexpr RestoreSource kUnknownSource{{}, 0, UINT64_MAX};
+
 /// Everything before this position is loaded. File 0 is the registry, which stands for the
 /// preparations: groups, rules and range boundaries.
 struct RestorePosition {
@@ -67,6 +70,8 @@ struct RestoreRecord {
   uint64_t started_ms = 0;
 
   bool is_full() const { return source.part == 0; }
+  /// True if only the marks in the groups say which keys this unfinished restore has closed.
+  bool is_adopted() const { return state == RestoreState::kUnfinished && source == kUnknownSource; }
   /// True if the restore loads any of the keys [start, end) of this group or range.
   bool covers(GroupId group, std::string_view start, std::string_view end) const;
   /// The same for the sharded keyspace.
@@ -81,7 +86,9 @@ using Restores = std::vector<RestoreRecord>;
 
 /// The registry command for every step of a restore. Retrying a step changes nothing.
 struct UpdateRestore {
-  enum class Action : uint8_t { kBegin, kResume, kAdvance, kFinish, kAbandon };
+  /// kAdopt records a run that has closed keys and that the registry lacks, so that an operator
+  /// sees it and can abandon it. The beginning of any restore replaces that record.
+  enum class Action : uint8_t { kBegin, kResume, kAdvance, kFinish, kAbandon, kAdopt };
   Action action = Action::kBegin;
   uint64_t run = 0;
   /// For kBegin and kResume: the run of the last record that the caller has seen, or 0. If there is
@@ -95,7 +102,7 @@ struct UpdateRestore {
   friend bool operator==(const UpdateRestore&, const UpdateRestore&) = default;
 };
 constexpr UpdateRestore::Action last_of(UpdateRestore::Action) {
-  return UpdateRestore::Action::kAbandon;
+  return UpdateRestore::Action::kAdopt;
 }
 
 /// For people: says that this restore is unfinished, and how far it has come.

@@ -14,6 +14,7 @@
 #include "service/authorization.h"
 #include "service/history/cut_stage.h"
 #include "service/index_wait.h"
+#include "service/loss_gate.h"
 #include "service/node_reading.h"
 #include "service/patience.h"
 #include "service/replies.h"
@@ -168,6 +169,10 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (const uint64_t fence = loss_at_key(context_, group, key)) {
+    return refuse_lost_keys(context_, executor_, fence, std::move(done),
+                            std::bind_front(&NodeService::read, this, caller, group, key, options));
+  }
   if (is_key_restoring(context_, group, key)) {
     done = [this, caller, group, key, options,
             done = std::move(done)](Reply<ReadAnswer> reply) mutable {
@@ -273,6 +278,11 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     return done({*refused});
   }
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (const uint64_t fence = loss_in_span(context_, group, query.start, query.end)) {
+    return refuse_lost_keys(
+        context_, executor_, fence, std::move(done),
+        std::bind_front(&NodeService::scan, this, caller, group, query, options));
+  }
   if (is_span_restoring(context_, group, query.start, query.end)) {
     auto retry = [this, caller, group, query, options](auto reply) mutable {
       scan(caller, group, std::move(query), options, std::move(reply));
@@ -347,6 +357,11 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
                                    Callback<void(Reply<WriteAnswer>)> done) {
   if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
+  if (const uint64_t fence = loss_in_command(context_, group, command)) {
+    return refuse_lost_keys(
+        context_, executor_, fence, std::move(done),
+        std::bind_front(&NodeService::read_transaction, this, caller, group, command));
+  }
   if (is_command_restoring(context_, group, command)) {
     auto retry = [this, caller, group, command](auto reply) mutable {
       read_transaction(caller, group, std::move(command), std::move(reply));

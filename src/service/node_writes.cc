@@ -15,6 +15,7 @@
 #include "service/admitted_write.h"
 #include "service/authorization.h"
 #include "service/fence_gate.h"
+#include "service/loss_gate.h"
 #include "service/node_reading.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
@@ -95,6 +96,10 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
   if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
     return done({is_a_store(group)});
+  }
+  if (const uint64_t fence = loss_in_command(context_, group, command)) {
+    return refuse_lost_keys(context_, executor_, fence, std::move(done),
+                            std::bind_front(&NodeService::write, this, caller, group, command));
   }
   if (is_command_restoring(context_, group, command)) {
     auto retry = [this, caller, group, command](auto reply) mutable {

@@ -12,12 +12,6 @@
 namespace multiraft::service {
 namespace {
 
-/// The decoder reads log entries, to which the leader has appended its time.
-SharedBytes as_log_entry(std::string_view command) {
-  return kv::takes_time(command) ? kv::with_time(command, kv::WallTime(1))
-                                 : SharedBytes::copy_of(command);
-}
-
 bool has_ended(const registry::RegistryView& view, kv::Revision run) {
   return std::ranges::any_of(view.restores(), [run](const registry::RestoreRecord& restore) {
     return restore.state != registry::RestoreState::kUnfinished && restore.first_run <= run.value &&
@@ -36,22 +30,37 @@ bool may_keep_etags(const registry::RegistryView& view) {
 }
 
 /// Calls `done` on any thread, with true if the restore of this run is certainly over.
-void check_run_is_over(const NodeServiceContext& context, kv::Revision run,
+void check_run_is_over(const NodeServiceContext& context, env::Executor& executor, kv::Revision run,
                        Callback<void(bool)> done) {
   if (has_ended(*context.controller->view(), run)) return done(true);
   if (context.registry_silence_ns() > 0) return done(false);
   // A run is recorded before it closes any key, so a current registry that lacks it has lost it.
-  context.host->read(
-      registry::kRegistryGroup, host::ReadMode::kLinearizable,
-      [&context, run, done = std::move(done)](const host::ReadPermit& permit) mutable {
-        const auto view = context.controller->view();
-        const registry::RestoreRecord* const restore = view->unfinished_restore();
-        done(permit.status &&
-             (restore == nullptr || run.value < restore->first_run || run.value > restore->run));
-      });
+  auto decide = [&context, &executor, run,
+                 done = std::move(done)](const host::ReadPermit& permit) mutable {
+    if (!permit.status) return done(false);
+    const auto view = context.controller->view();
+    if (has_ended(*view, run)) return done(true);
+    const registry::RestoreRecord* const restore = view->unfinished_restore();
+    if (!has_feature(view->cluster_version(), Feature::kAcceptedLosses)) {
+      // Such a registry cannot record the run again, so nothing could ever open the keys.
+      return done(restore == nullptr || run.value < restore->first_run || run.value > restore->run);
+    }
+    if (restore != nullptr) return done(false);
+    context.controller->change(
+        registry::UpdateRestore{.action = registry::UpdateRestore::Action::kAdopt,
+                                .run = run.value},
+        {}, executor,
+        [done = std::move(done)](const cluster::ChangeResult&) mutable { done(false); });
+  };
+  context.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable, std::move(decide));
 }
 
 }  // namespace
+
+SharedBytes as_log_entry(std::string_view command) {
+  return kv::takes_time(command) ? kv::with_time(command, kv::WallTime(1))
+                                 : SharedBytes::copy_of(command);
+}
 
 bool is_restoring(const NodeServiceContext& context) {
   return context.expects_restore || context.controller->has_unfinished_restore();
@@ -121,7 +130,7 @@ void reopen_group(const NodeServiceContext& context, env::Executor& executor, Gr
                                                    code == kv::ResultCode::kEnded));
                           });
     };
-    check_run_is_over(context, run,
+    check_run_is_over(context, executor, run,
                       env::posted_to(executor, Callback<void(bool)>(std::move(seal))));
   };
   context.host->read(group, host::ReadMode::kLocal, std::move(inspect));

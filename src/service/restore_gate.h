@@ -10,6 +10,9 @@
 
 namespace multiraft::service {
 
+/// The decoder reads log entries, to which the leader has appended its time.
+SharedBytes as_log_entry(std::string_view command);
+
 /// True if, by the registry on this node, a restore has closed any of the keys [start, end).
 bool is_span_restoring(const NodeServiceContext& context, GroupId group, std::string_view start,
                        std::string_view end);
@@ -59,8 +62,8 @@ inline Status closed_keys_status() { return {StatusCode::kUnavailable, std::stri
 inline bool is_closed_keys_status(const Status& status) { return status.message() == kRestoring; }
 
 /// Seals the group if the restore that has closed its keys is over: it was abandoned, or a recovery
-/// has lost its record or its seal. `done` runs on `executor` and learns whether the keys are open
-/// now. Any thread.
+/// has lost its seal. If the registry lacks the restore, the keys stay closed and it is recorded
+/// again. `done` runs on `executor` and learns whether the keys are open now. Any thread.
 void reopen_group(const NodeServiceContext& context, env::Executor& executor, GroupId group,
                   Callback<void(bool)> done);
 

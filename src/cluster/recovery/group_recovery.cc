@@ -367,7 +367,9 @@ void RecoveryRun::add_replacements(CommandQueue& commands) {
     }
   }
   const size_t ready = survey_.knows_remnants ? std::min(plan_.gaps_ready, plan_.gaps.size()) : 0;
-  for (size_t i = 0; i < ready; ++i) commands.emplace_back(plan_.gaps[i]);
+  for (size_t i = 0; i < ready; ++i) {
+    commands.emplace_back(command_for_gap(*survey_.view, plan_, i, context_.unix_ms()));
+  }
 }
 
 /// If the registry rejects a command, the others are still proposed, and the next round plans

@@ -245,6 +245,16 @@ void RecoveryPlanner::add_gap(std::string start, const std::string& end,
 
 }  // namespace
 
+registry::FillGap command_for_gap(const registry::RegistryView& view, const RecoveryPlan& plan,
+                                  size_t gap, uint64_t now_ms) {
+  registry::FillGap command = plan.gaps[gap];
+  if (!command.heir && !plan.refilled.contains(command.start) &&
+      has_feature(view.cluster_version(), Feature::kAcceptedLosses)) {
+    command.emptied_ms = std::max<uint64_t>(now_ms, 1);
+  }
+  return command;
+}
+
 RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector<NodeId>& lost,
                            const std::vector<NodeId>& answered,
                            const std::vector<ReplicaReport>& reports,

@@ -68,4 +68,8 @@ ReplicaId lossless_survivor(const registry::GroupRecord& group,
 bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live,
                            bool only_ranges = false);
 
+/// The command for one of the plan's gaps. It closes the keys if they start empty.
+registry::FillGap command_for_gap(const registry::RegistryView& view, const RecoveryPlan& plan,
+                                  size_t gap, uint64_t now_ms);
+
 }  // namespace multiraft::cluster

@@ -15,8 +15,8 @@ namespace multiraft::cluster {
 namespace {
 
 /// Returns no commands while a node is silent, or while groups need a recovery.
-Result<CommandQueue> commands_for_holes(const Survey& survey,
-                                        const registry::RegistryView& current) {
+Result<CommandQueue> commands_for_holes(const Survey& survey, const registry::RegistryView& current,
+                                        uint64_t now_ms) {
   const registry::RegistryView& view = *survey.view;
   if (!has_feature(view.cluster_version(), Feature::kRecoveryRemovals) ||
       survey.answered != registered_nodes(view) || is_recovery_under_way(view, survey.answered)) {
@@ -32,7 +32,11 @@ Result<CommandQueue> commands_for_holes(const Survey& survey,
                   "is still working on their copies: repeat the request in a moment");
   }
   MR_ASSERT_MSG(plan.silent.empty(), "a silent node may have these keys");
-  return CommandQueue(plan.gaps.begin(), plan.gaps.end());
+  CommandQueue commands;
+  for (size_t i = 0; i < plan.gaps.size(); ++i) {
+    commands.emplace_back(command_for_gap(view, plan, i, now_ms));
+  }
+  return commands;
 }
 
 /// For begin_rebuild(), once the registry has all that the replicas know.
@@ -42,7 +46,8 @@ void fill_holes(NodeContext& context, Remnants& remnants,
     context.read_barrier([&context, requester, survey = std::move(survey),
                           done = std::move(done)](const Status& fresh) mutable {
       if (!fresh) return done(fresh);
-      Result<CommandQueue> commands = commands_for_holes(survey, *context.view());
+      Result<CommandQueue> commands =
+          commands_for_holes(survey, *context.view(), context.unix_ms());
       if (!commands) return done(commands.status());
       propose_all(context, requester, std::move(*commands), std::move(done));
     });

@@ -9,6 +9,14 @@ namespace {
 void add_unfinished_restore(const registry::RegistryView& view, std::vector<Problem>& problems) {
   const registry::RestoreRecord* const restore = view.unfinished_restore();
   if (restore == nullptr) return;
+  if (restore->is_adopted()) {
+    problems.push_back({"restore_incomplete",
+                        registry::summary_of(*restore) + ", so its keys are unavailable",
+                        "Accept that keys are missing with multiraftctl backup abandon, or repeat "
+                        "the restore",
+                        "multiraftctl backup restore DIR --merge", /*is_outage=*/true});
+    return;
+  }
   problems.push_back({"restore_incomplete",
                       registry::summary_of(*restore) + ", so its keys are unavailable",
                       "If it was interrupted, abandon it with multiraftctl backup abandon, or "
@@ -19,6 +27,7 @@ void add_unfinished_restore(const registry::RegistryView& view, std::vector<Prob
 /// Not an outage, because the other keys are served.
 void add_write_fences(const registry::RegistryView& view, std::vector<Problem>& problems) {
   for (const registry::FenceRecord& fence : view.fences().fences) {
+    if (fence.is_loss()) continue;
     constexpr std::string_view kEffects[] = {
         " refuses writes to its keys",
         " refuses reads and writes of its keys, which may be half changed, and stops the restore "
@@ -33,6 +42,16 @@ void add_write_fences(const registry::RegistryView& view, std::vector<Problem>& 
                         "lift the fence as shown by",
                         "multiraftctl fence list"});
   }
+}
+
+void add_lost_keys(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  const size_t spans = view.fences().loss_count();
+  if (spans == 0) return;
+  problems.push_back(
+      {"keys_lost",
+       "spans of keys that have lost their last copy, and refuse reads and writes: " +
+           std::to_string(spans),
+       "Restore them from a backup, or accept their loss, as shown by", "multiraftctl fence list"});
 }
 
 void add_restoring_stores(const registry::RegistryView& view, std::vector<Problem>& problems) {
@@ -120,6 +139,7 @@ void add_procedure_problems(const registry::RegistryView& view, const nodes::Rep
                             std::vector<Problem>& problems) {
   add_unfinished_restore(view, problems);
   add_write_fences(view, problems);
+  add_lost_keys(view, problems);
   add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
   add_drained_nodes(view, problems);

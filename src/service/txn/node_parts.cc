@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "service/authorization.h"
+#include "service/loss_gate.h"
 #include "service/node_reading.h"
 #include "service/patience.h"
 #include "service/txn/lock_queue.h"
@@ -119,9 +120,11 @@ void NodeService::read_part(const Caller& caller, GroupId range,
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   const Account& account = caller.account;
   const auto is_closed = [&](const kv::Selector& keys) {
-    return is_span_restoring(context_, range, keys.start, keys.claim().behind());
+    return is_span_restoring(context_, range, keys.start, keys.claim().behind()) ||
+           loss_in_span(context_, range, keys.start, keys.claim().behind()) != 0;
   };
-  if (is_restoring(context_) && std::ranges::any_of(request->selectors, is_closed)) {
+  if ((is_restoring(context_) || context_.controller->has_lost_keys()) &&
+      std::ranges::any_of(request->selectors, is_closed)) {
     return done({PartAnswer{{kv::PartRows::State::kRefused}}});
   }
   const auto fetch_with = [this, range, request](std::shared_ptr<GroupFeed> feed) {
