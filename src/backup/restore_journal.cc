@@ -42,8 +42,14 @@ Status RestoreJournal::read() {
   }
   if (response->status != 200) return problem_of(*response);
   Result<RestoreHistory> history = parse_restores(response->body);
-  if (history) history_ = std::move(*history);
-  return history.status();
+  if (!history) return history.status();
+  history_ = std::move(*history);
+  adopted_run_ = 0;
+  if (!restores().empty() && restores().back().is_adopted()) {
+    adopted_run_ = restores().back().run;
+    history_.restores.pop_back();
+  }
+  return Status::ok();
 }
 
 const registry::RestoreRecord* RestoreJournal::unfinished() const {
@@ -89,6 +95,7 @@ Status RestoreJournal::advance(registry::RestorePosition position) {
 Status RestoreJournal::finish() { return record({Action::kFinish, run_}); }
 
 Status RestoreJournal::abandon() {
+  if (has_adopted()) return record({Action::kAbandon, adopted_run_});
   MR_ASSERT(unfinished() != nullptr);
   return record({Action::kAbandon, unfinished()->run});
 }

@@ -31,6 +31,10 @@ class RestoreJournal {
   /// Null if this source has not been restored before.
   const registry::RestoreRecord* latest_of(const registry::RestoreSource& source) const;
 
+  /// True if the cluster has a restore whose record was lost. It is not among the others, because
+  /// it cannot be resumed: start() replaces it, and abandon() ends it.
+  bool has_adopted() const { return adopted_run_ != 0; }
+
   /// Begins a restore, or takes over the unfinished one. Returns the floor for the pieces of this
   /// run, which is at least `floor_min`.
   Result<kv::Revision> start(const registry::RestoreSource& source, registry::RestoreScope scope,
@@ -49,6 +53,7 @@ class RestoreJournal {
 
   client::Client& client_;
   RestoreHistory history_;
+  uint64_t adopted_run_ = 0;
   uint64_t run_ = 0;
   uint64_t edition_ = 0;
 };

@@ -1,27 +1,73 @@
 // The part of Restorer that finds out whether the cluster is in use, and may get this backup.
 
+#include <algorithm>
+#include <map>
 #include <utility>
 
 #include "backup/answers.h"
+#include "backup/failure.h"
 #include "backup/key_span.h"
 #include "backup/relation.h"
 #include "backup/restore.h"
 #include "backup/restore_obstacles.h"
 #include "base/range_groups.h"
+#include "registry/fence.h"
 #include "registry/types.h"
 #include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
 
+/// The parts of the span that no fence around lost keys covers.
+Result<std::vector<KeySpan>> ask_spans_not_lost(client::Client& client, KeySpan rest) {
+  const auto response = client.call({"GET", "/v1/fences", {}, {}, {}});
+  if (!response) return response.status();
+  if (response->status != 200) return problem_of(*response);
+  const boost::json::value document = responses::parse_json(response->body);
+  std::map<std::string, std::string> lost;
+  for (const boost::json::value& fence : responses::list_in(document, "fences")) {
+    if (responses::text_in(fence, "holder") != registry::kLossHolder) continue;
+    lost[responses::bytes_in(fence, "start")] = responses::bytes_in(fence, "end");
+  }
+  std::vector<KeySpan> parts;
+  for (const auto& [start, end] : lost) {
+    if (!rest.end.empty() && rest.end <= start) break;
+    if (rest.start < start) parts.push_back({rest.start, start});
+    if (end.empty() || (!rest.end.empty() && rest.end <= end)) return parts;
+    rest.start = std::max(rest.start, end);
+  }
+  parts.push_back(std::move(rest));
+  return parts;
+}
+
 /// `group` is 0 for the sharded keyspace. Counting the keys would take long in a large cluster.
-Result<bool> ask_has_keys(client::Client& client, GroupId group,
-                          const registry::RestoreSpan& span = {}) {
+/// `direct` does not retry, and so sees keys that stay closed until this restore opens them.
+Result<bool> ask_has_keys(client::Client& client, client::Client& direct, GroupId group,
+                          const registry::RestoreSpan& span = {}, bool may_be_lost = true) {
   std::string target =
       (group ? "/v1/groups/" + to_string(group) : "/v1") + "/kv?keys_only=true&limit=1";
   if (!span.end.empty()) target += "&" + key_parameter("end", span.end);
   for (std::string from = span.start.empty() ? "" : "&" + key_parameter("start", span.start);;) {
-    const auto response = client.call({"GET", target + from, {}, {}, {}});
+    client::Request once{"GET", target + from, {}, {}, {}};
+    once.retry = false;
+    auto response = direct.call(std::move(once));
+    if (may_be_lost && has_code(response, "fenced")) {
+      const auto parts = ask_spans_not_lost(client, {span.start, span.end});
+      if (!parts) return parts.status();
+      for (const KeySpan& part : *parts) {
+        Result<bool> has_keys = ask_has_keys(client, direct, group, {part.start, part.end}, false);
+        if (!has_keys || *has_keys) return has_keys;
+      }
+      return false;
+    }
+    if (has_code(response, "restoring")) {
+      RestoreJournal journal(client);
+      MR_RETURN_IF_ERROR(journal.read());
+      if (journal.has_adopted()) return true;
+    }
+    if (!response || response->status != 200) {
+      response = client.call({"GET", target + from, {}, {}, {}});
+    }
     if (!response) return response.status();
     if (response->status != 200) {
       Status problem = problem_of(*response);
@@ -44,7 +90,7 @@ std::string name_of_keyspace(GroupId group) {
 }
 
 /// Says why the cluster is in use. Empty if it has no data.
-Result<std::string> find_use(client::Client& client) {
+Result<std::string> find_use(client::Client& client, client::Client& direct) {
   const Result<ClusterSurvey> cluster = survey_cluster(client);
   if (!cluster) return cluster.status();
   std::vector<GroupId> keyspaces = {GroupId()};
@@ -64,7 +110,7 @@ Result<std::string> find_use(client::Client& client) {
       if (group == registry::kDefaultGroup && is_default_group_dispensable(client)) continue;
       return name_of_keyspace(group) + " is unavailable, and may have keys";
     }
-    const Result<bool> has_keys = ask_has_keys(client, group);
+    const Result<bool> has_keys = ask_has_keys(client, direct, group);
     if (!has_keys) return has_keys.status();
     if (*has_keys) return name_of_keyspace(group) + " already has keys";
   }
@@ -78,7 +124,7 @@ Result<std::string> Restorer::find_keys_of_part() {
   for (const GroupId group : explicit_groups()) parts.emplace_back(group, Span());
   for (const Span& keys : scope_.spans) parts.emplace_back(GroupId(), keys);
   for (const auto& [group, keys] : parts) {
-    const Result<bool> has_keys = ask_has_keys(client_, group, keys);
+    const Result<bool> has_keys = ask_has_keys(client_, *direct_client_, group, keys);
     if (!has_keys) return has_keys.status();
     if (*has_keys) return name_of_keyspace(group) + " already has keys where the backup would go";
   }
@@ -93,7 +139,7 @@ Status Restorer::check_target() {
     target.relation = check_related(options_.source->describe(), origin_, history_);
   }
   if (!is_part() || !target.relation) {
-    Result<std::string> use = find_use(client_);
+    Result<std::string> use = find_use(client_, *direct_client_);
     if (!use) return use.status();
     target.occupied = target.use = std::move(*use);
   }

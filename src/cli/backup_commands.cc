@@ -361,7 +361,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
 Exit run_abandon(Session& session, const Arguments& arguments) {
   backup::RestoreJournal journal(session.client());
   if (const Status read = journal.read(); !read) return explain_remote(session, read);
-  if (journal.unfinished() == nullptr) {
+  if (journal.unfinished() == nullptr && !journal.has_adopted()) {
     session.complain("no restore is unfinished, so there is nothing to abandon");
     return Exit::kOk;
   }
