@@ -44,6 +44,23 @@ class RegistryComparisons : public ::testing::Test {
   testing::Applied apply_;
 };
 
+TEST_F(RegistryComparisons, ReplicaThatLeavesWithoutAMajority_StaysDisputed_UnlikeAnOutvotedOne) {
+  const ReplicaId outvoted = apply_.replica(kRange, 3);
+  apply_(third_differs(kRange));
+  const ReplicaId dropped = apply_.replica(1, 3);
+  RecordComparison result = comparison_of(apply_.group(1));
+  result.agreement = Agreement::kNoMajority;
+  apply_(result);
+  ASSERT_TRUE(apply_(RemoveMember{GroupId(1), NodeId(3)}).is_ok());
+  apply_.confirm_all();
+  apply_.settle_all();
+  apply_(comparison_of(apply_.group(1)));
+  ASSERT_FALSE(apply_.group(1).differs());
+  EXPECT_TRUE(apply_.view().is_disputed(GroupId(1), dropped));
+  EXPECT_FALSE(apply_.view().is_disputed(GroupId(1), apply_.replica(1, 1)));
+  EXPECT_FALSE(apply_.view().is_disputed(GroupId(kRange), outvoted));
+}
+
 TEST_F(RegistryComparisons, Minority_GetsASuccessorOnItsNode_WhichStaysInTheCluster) {
   const ReplicaId wrong = apply_.replica(1, 3);
   ASSERT_TRUE(apply_(third_differs(1)).changed);

@@ -70,10 +70,11 @@ void add_loss_fence(FenceTable& table, std::string start, std::string end, uint6
        .holder = std::string(kLossHolder),
        .phase = FencePhase::kAll,
        .is_enforced = true,
-       .note = "These keys have lost their last copy. Restore them with multiraftctl backup "
-               "restore DIR --start KEY --end KEY, or let them start empty with multiraftctl fence "
-               "lift " +
-               std::to_string(token) + " --accept-loss",
+       .note =
+           "These keys have lost their last copy. Restore a backup from before the loss with "
+           "multiraftctl backup restore DIR --start KEY --end KEY, or open them as they are with "
+           "multiraftctl fence lift " +
+           std::to_string(token) + " --accept-loss",
        .created_ms = lost_ms});
 }
 

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
@@ -49,6 +50,39 @@ TEST_F(RegistryFences, Takeover_RaisesTheToken_AndKeepsThePhase) {
   EXPECT_FALSE(fence().is_enforced);
   EXPECT_EQ(step(Step::kChange, "first", FencePhase::kLifting, "second"),
             RegistryCode::kFenceTakenOver);
+}
+
+TEST_F(RegistryFences, LostKeys_AreJoined_AndOpenedOnlyWhereAnEarlierBackupIsRestored) {
+  FenceTable table = apply_.view().fences();
+  table.close_lost_keys("c", "m", 100);
+  table.close_lost_keys("m", "", 200);
+  ASSERT_EQ(table.loss_count(), 1U);
+  table.open_lost_keys("", "", /*saved_ms=*/150);
+  ASSERT_EQ(table.loss_count(), 1U);
+  table.open_lost_keys("e", "g", /*saved_ms=*/50);
+  ASSERT_EQ(table.fences.size(), 3U);
+  EXPECT_EQ(table.fences[1].start + "-" + table.fences[1].end, "c-e");
+  EXPECT_EQ(table.fences[2].start + "-" + table.fences[2].end, "g-");
+  EXPECT_TRUE(table.is_valid());
+}
+
+TEST_F(RegistryFences, LostKeys_CannotBeTakenOver_AndOutlastAnAbandonedRestore) {
+  const RegistryCommand gap = FillGap{"m", "", {}, 0, {}, {NodeId(1)}, /*emptied_ms=*/100};
+  EXPECT_EQ(*decode_command(encode_command(gap)), gap);
+  EXPECT_EQ(version_needed(gap), version_of(Feature::kAcceptedLosses));
+  ASSERT_TRUE(apply_(gap).is_ok());
+  id_ = apply_.view().fences().held_by(kLossHolder)->id;
+  EXPECT_EQ(step(Step::kChange, "other", FencePhase::kAll, "lost-keys"),
+            RegistryCode::kFenceTakenOver);
+  EXPECT_EQ(create("other", "x", "y"), RegistryCode::kFenceOverlaps);
+  UpdateRestore restore{.run = 10, .source = {ClusterId(5), 1, 1}, .scope = {{}, {{"m", ""}}}};
+  ASSERT_TRUE(apply_(restore).changed);
+  ASSERT_TRUE(apply_(UpdateRestore{UpdateRestore::Action::kAbandon, 10}).changed);
+  EXPECT_EQ(apply_.view().fences().loss_count(), 1U);
+  restore.previous_run = std::exchange(restore.run, 20);
+  ASSERT_TRUE(apply_(restore).changed);
+  ASSERT_TRUE(apply_(UpdateRestore{UpdateRestore::Action::kFinish, 20}).changed);
+  EXPECT_EQ(apply_.view().fences().loss_count(), 0U);
 }
 
 TEST_F(RegistryFences, DelayedCreation_DoesNotBringBackALiftedFence) {

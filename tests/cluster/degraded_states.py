@@ -377,6 +377,12 @@ def keyspace_gaps(site: Site) -> None:
 
 
 @state()
+def keys_lost(site: Site) -> None:
+    keyspace_gaps(site)
+    site.change("POST", "/v1/unsafe/recover", {"lost": []})
+
+
+@state()
 def old_locks(site: Site) -> None:
     site.start()
     site.place_range(0, [2])

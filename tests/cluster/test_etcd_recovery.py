@@ -7,6 +7,7 @@ import subprocess
 import pytest
 from harness import BIN, PORTS, eventually
 from stores import Store, add_node, b64, start_with_stores
+from test_histories import new_restore_flag, put_copies_back, save_copies
 from test_lost_majority import has_registry_leader, reachable
 
 FLAGS = ("-election_ms=500", "-heartbeat_ms=50")
@@ -210,3 +211,21 @@ def test_AQuotaOfALostRegistry_GivesWayToThatOfTheNewOne(new_cluster):
     eventually(lambda: store.wait().post("kv/put", put)[0] == 200, "the quota that is shown")
     assert two.ask("PATCH", path, {"etcd": {"quota_bytes": 1}}).status == 200
     eventually(is_full, "the changed quota")
+
+
+@pytest.mark.parametrize("has_flag", [True, False])
+def test_StartFromCopies_RaisesTheRevision_Once(new_cluster, tmp_path, has_flag):
+    """In etcd-io/etcd#16028, the caches of Kubernetes did not notice a restore."""
+    cluster = start_with_stores(new_cluster(flags=FLAGS), 1)
+    store = Store.create(cluster)
+    store.put("k", "saved")
+    save_copies(cluster, tmp_path)
+    lost = max(store.put("k", "lost") for _ in range(3))
+    put_copies_back(cluster, tmp_path)
+    cluster[1].start([new_restore_flag()] if has_flag else [])
+    first = store.call("kv/range", {"key": b64("k")})
+    assert int(first["header"]["revision"]) > lost and first["kvs"][0]["value"] == b64("saved")
+    revision = assert_has_jumped(store, lost)
+    cluster[1].kill()
+    cluster[1].start()
+    assert store.put("k", "next") == revision + 1

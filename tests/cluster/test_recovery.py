@@ -257,6 +257,30 @@ def test_LostNodeKeepsItsPlace_ItsOnlyCopyIsNotReplaced(new_cluster):
     assert value(one, "/v1/kv/z") == b"old"
 
 
+def assert_closed_as_lost(nodes):
+    """The keys from "m" on are closed, and the others are served."""
+    for node in nodes:
+        for request in (
+            ("GET", "/v1/kv/z"),
+            ("GET", "/v1/kv/z?consistency=local"),
+            ("PUT", "/v1/kv/z", b"new"),
+            ("DELETE", "/v1/kv?prefix=z"),
+            ("GET", "/v1/kv?prefix=z"),
+            ("POST", "/v1/txn", {"then": [{"get": {"key": "z"}}]}),
+            ("POST", "/v1/txn", {"then": [{"get": {"key": key}} for key in "az"]}),
+            ("POST", "/v1/txn", {"then": [{"delete": {"key": key}} for key in "az"]}),
+        ):
+            response = eventually(
+                lambda node=node, request=request: (sent := node.request(*request))
+                and (sent.status != 503 or b"fenced" in sent.body) and sent,
+                "the new range has a leader",
+            )
+            assert response.status == 503 and b"--accept-loss" in response.body, (request, response)
+        assert value(node, "/v1/kv/a") == b"old"
+        assert node.ask("GET", "/v1/kv?prefix=a").status == 200
+        assert "keys_lost" in node.request("GET", "/v1/health").text()
+
+
 def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
     cluster = start_with_two_ranges(new_cluster)
     one, three = cluster[1], cluster[3]
@@ -278,6 +302,11 @@ def test_OnlyCopyIsLost_RangeStartsEmpty_AndIsRestoredAlone(new_cluster):
     done = recover(one, "--lost", "3")
     assert done["gone"] == ["7", str(former)] and done["emptied"] == [{"start": "m", "end": ""}]
     ctl(one, "-g", "1", "member", "set", "1,2")  # Accepts that group 1 has lost a voter.
+    assert_closed_as_lost(cluster.others(three))
+    (fence,) = get_json(one, "/v1/fences")["fences"]
+    refused = ctl(one, "fence", "lift", fence["id"], "--half-applied", status=4).stderr
+    assert f"fence lift {fence['id']} --accept-loss" in refused
+    ctl(one, "fence", "lift", fence["id"], "--accept-loss")
     eventually(lambda: get_json(one, "/v1/health")["status"] == "ok", "health")
     assert (value(one, "/v1/kv/z"), value(one, "/v1/groups/7/kv/k")) == (404, 404)
     with Events(one, "?prefix=", group=None, last_event_id=position) as watch:
@@ -337,6 +366,8 @@ def test_ForceNewCluster_ActsOnce_AndHealthShowsTheGap(new_cluster):
     health = one.request("GET", "/v1/health").json()
     assert health["status"] == "unavailable" and "gaps in the keyspace" in str(health), health
     assert recover(one)["emptied"] == [{"start": "m", "end": ""}]
+    assert_closed_as_lost([one])
+    ctl(one, "fence", "lift", "lost", "--accept-loss")
     assert put(one, "/v1/kv/z", b"new") > last_etag
     assert cluster_after_start("-force_new_cluster") == first
     one.wait_logged("-force_new_cluster is ignored")

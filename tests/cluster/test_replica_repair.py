@@ -1,11 +1,13 @@
 """Replicas that differ make health degraded, and are replaced if a majority agrees."""
 
+import json
 import os
 import re
 import signal
 
 import pytest
 from harness import STEADY, eventually
+from test_backup import ctl
 from test_state_comparison import DIFFERENT, EQUAL, damage_memory
 
 FLAGS = [*STEADY, "-compare_every_s=1"]
@@ -96,6 +98,12 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     cluster.wait_voters(group, [1, 2, 3])
     wait_repaired(cluster, path, value)
     wait_repaired(cluster, path + "2", other)
+    # The operator may have chosen the wrong copy.
+    for node in (1, 3):
+        listed = json.loads(ctl(cluster[node], "set-aside", "list", "-o", "json"))["copies"]
+        (copy,) = (each["id"] for each in listed if each["node"] == node)
+        rows = ctl(cluster[node], "set-aside", "read", node, copy)
+        assert "?" + (value if node == 1 else other)[1:] in rows
 
 
 def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(new_cluster):

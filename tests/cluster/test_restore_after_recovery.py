@@ -56,6 +56,17 @@ def test_LostRange_ComesBackFromBeforeTheRecovery(
         late = location.run(node, "restore", *SPAN, "--at", "now", status=3)
         assert "before that recovery is --at" in late.stderr
 
+        # A restore opens the keys that it covers, and no others.
+        def read(key: str) -> int:
+            return int(node.request("GET", f"/v1/kv/{key}").status)
+
+        assert (read("cache/a"), read("cache/b")) == (503, 503)
+        before = re.findall(r"before that recovery is --at (\S+Z)", late.stderr)[0]
+        location.run(node, "restore", "--start=cache/", "--end=cache/b", "--yes", "--at", before)
+        assert (read("cache/a"), read("cache/b")) == (200, 503)
+        ctl(node, "del", "cache/a")
+        ctl(node, "fence", "lift", "lost", "--accept-loss")
+
         # Now the newest point has a key in the span, but none that the cluster lacks.
         ctl(node, "put", "cache/b", "new")
         location.next_point(node)

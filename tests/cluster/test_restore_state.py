@@ -215,7 +215,7 @@ def descriptor_tag_in_backup(node, group):
     return backup[backup.index(b"MKV1") + struct.calcsize("<4sHQQ")]
 
 
-def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_cluster, saved):
+def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItIsRepeatedOrAbandoned(new_cluster, saved):
     cluster = new_cluster().start(3)
     cluster.wait_registry(3)
     node = cluster[1]
@@ -258,10 +258,17 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
     cluster.wait_ready()
     for number, (*request, status) in enumerate(requests):
         close(floor + 2 * number)
+        eventually(lambda request=request: is_closed(node, *request) and
+                   states(node)[-1:] == ["unfinished"], "the restore is recorded again")
+        assert is_closed(node, *request), request
+        assert "lost the record" in node.request("GET", "/v1/health").text()
+        ctl(node, "backup", "abandon", "--yes")
         assert node.ask(*request).status == status, request
-    close(floor + 100)
     assert descriptor_tag_in_backup(node, 7) == 0
-    restore(node, saved, "--only", 7, "--start", "n", "--other-cluster")
+    close(floor + 100)
+    part = ("--only", 7, "--start", "n", "--other-cluster")
+    assert "--merge" in restore(node, saved, *part, status=4)
+    restore(node, saved, *part, "--merge")
     assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
 
 
