@@ -6,7 +6,6 @@
 
 #include "cli/session.h"
 #include "continuous/fence_client.h"
-#include "registry/fence.h"
 
 namespace multiraft::cli {
 namespace {
@@ -46,7 +45,7 @@ Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
 Exit accept_losses(Session& session, const continuous::FenceList& list, const std::string& id) {
   bool is_found = false;
   for (const Fence& fence : list.fences) {
-    if (fence.holder != registry::kLossHolder || (id != "lost" && id != fence.id)) continue;
+    if (!fence.is_loss() || (id != "lost" && id != fence.id)) continue;
     is_found = true;
     const Status lifted = continuous::lift_fence(session.client(), fence);
     if (!lifted) return explain_backup_error(session, lifted);
@@ -69,7 +68,7 @@ Exit run_fence_lift(Session& session, const Arguments& arguments) {
                                              " on keys that you may write; fence list shows them");
   }
   Fence fence = *found;
-  if (fence.holder == registry::kLossHolder) return session.fail(Exit::kPrecondition, fence.note);
+  if (fence.is_loss()) return session.fail(Exit::kPrecondition, fence.note);
   const auto is_refused = [&] {
     return fence.phase == Fence::Phase::kAll && !arguments.has("half-applied");
   };

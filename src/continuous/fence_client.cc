@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "registry/fence.h"
 #include "responses/json_fields.h"
 
 namespace multiraft::continuous {
@@ -48,6 +49,8 @@ Status change_fence(client::Client& client, const json::object& body, Fence& fen
 }
 
 }  // namespace
+
+bool Fence::is_loss() const { return holder == registry::kLossHolder; }
 
 backup::MaybeFailure list_fences(client::Client& client, FenceList& list, bool retries) {
   list = {};

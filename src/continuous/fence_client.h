@@ -29,6 +29,8 @@ struct Fence {
   Phase phase = Phase::kWrites;
   std::string note{};
 
+  /// True if its keys have lost their last copy. Lifting it accepts that loss.
+  bool is_loss() const;
   bool overlaps(const backup::KeySpan& keys) const {
     return span.contains(keys.start) || keys.contains(span.start);
   }
