@@ -40,19 +40,6 @@ std::string parent_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-/// Creates the directory and its parents durably. Otherwise a power loss could remove the whole
-/// state, including the identity.
-Status make_durable_directory(env::FileSystem& fs, std::string path) {
-  while (path.size() > 1 && path.back() == '/') path.pop_back();
-  auto exists = fs.exists(path);
-  if (!exists) return exists.status();
-  if (*exists) return fs.create_directories(path);  // Only fails if it is a file.
-  const std::string parent = parent_of(path);
-  if (parent != path) MR_RETURN_IF_ERROR(make_durable_directory(fs, parent));
-  MR_RETURN_IF_ERROR(fs.create_directories(path));
-  return fs.sync_directory(parent);
-}
-
 /// Logs without an identity belong to an unknown node: nobody may vote with them.
 Status check_unused(env::FileSystem& fs, const std::string& state_dir) {
   auto has_logs = fs.exists(state_dir + "/log");
@@ -68,6 +55,17 @@ Status refused(StatusCode code, const std::string& what, const Status& cause) {
 }
 
 }  // namespace
+
+Status make_durable_directory(env::FileSystem& fs, std::string path) {
+  while (path.size() > 1 && path.back() == '/') path.pop_back();
+  auto exists = fs.exists(path);
+  if (!exists) return exists.status();
+  if (*exists) return fs.create_directories(path);  // Only fails if it is a file.
+  const std::string parent = parent_of(path);
+  if (parent != path) MR_RETURN_IF_ERROR(make_durable_directory(fs, parent));
+  MR_RETURN_IF_ERROR(fs.create_directories(path));
+  return fs.sync_directory(parent);
+}
 
 std::string encode_facts(const SavedIdentity& facts) {
   std::string bytes = encode_fields(kMagic, kVersion, facts.phase);

@@ -55,6 +55,10 @@ std::string encode_facts(const SavedIdentity& facts);
 /// the file.
 Result<SavedIdentity> decode_facts(std::string_view bytes);
 
+/// Creates the directory and its parents durably. Otherwise a power loss could remove the whole
+/// state, including the identity.
+Status make_durable_directory(env::FileSystem& fs, std::string path);
+
 /// Holds the lock of the state directory while it exists. Not thread-safe; all calls block.
 class NodeIdentity {
  public:
