@@ -11,7 +11,7 @@ mr_module(server COLD
 target_link_libraries(mr_server PRIVATE mr_commit)
 target_compile_definitions(mr_server PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
-mr_binary(multiraft SOURCES main.cc DEPS mr_server ${MR_ALLOCATOR})
+mr_binary(multiraft SOURCES main.cc DEPS mr_server mr_state_dir ${MR_ALLOCATOR})
 mr_test(server_test
   SOURCES address_wait_test.cc cpu_meter_test.cc descriptor_plan_test.cc memory_plan_test.cc
           disk_budget_test.cc options_test.cc process_watch_test.cc restored_copy_test.cc

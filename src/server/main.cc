@@ -17,6 +17,7 @@
 #include "server/security_plan.h"
 #include "server/server.h"
 #include "server/start_warnings.h"
+#include "state_dir/init_marker.h"
 
 namespace multiraft::server {
 namespace {
@@ -185,6 +186,16 @@ int check_configuration(const CommandLine& line, env::Environment& env) {
   return 0;
 }
 
+int initialize(const std::string& directory, env::FileSystem& fs) {
+  if (const Status written = state_dir::write_init_marker(fs, directory); !written) {
+    std::fprintf(stderr, "multiraft: %s\n", written.message().c_str());
+    return as_int(written.code() == StatusCode::kConflict ? ExitStatus::kStateDirectory
+                                                          : ExitStatus::kDiskFailure);
+  }
+  std::printf("%s is initialized; now start the node without -init\n", directory.c_str());
+  return 0;
+}
+
 int run(int argc, char** argv) {
   env::StopSignal stop_signal;  // First: later threads inherit the mask.
   env::exit_when_resources_run_out(as_int(ExitStatus::kTryAgain));
@@ -209,6 +220,8 @@ int run(int argc, char** argv) {
       return 0;
     case CommandLine::Action::kCheckConfig:
       return check_configuration(*line, *env);
+    case CommandLine::Action::kInit:
+      return initialize(line->options.state_dir, env->file_system());
     case CommandLine::Action::kServe:
       return serve(*line, *env::make_posix_environment(&event_log, reach_of(line->options)),
                    stop_signal);

@@ -38,8 +38,11 @@ ABSL_FLAG(uint64_t, id, 0, "number of this node, 1 to 4294967294; different for 
 ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
           "to find its nodes again after their addresses have changed");
+ABSL_FLAG(bool, init, false,
+          "initialize an empty -state_dir and exit, so that a node that serves other machines may "
+          "create a cluster there, or -replace_lost_disk may use it");
 ABSL_FLAG(bool, replace_lost_disk, false,
-          "with -join: replace the node with this id whenever the state directory is empty");
+          "with -join, after -init: replace the lost disk of the node with this id");
 ABSL_FLAG(std::string, replace_disk, "",
           "with -join: replace only the lost disk with this id, which a refused join prints");
 ABSL_FLAG(
@@ -58,7 +61,7 @@ ABSL_FLAG(bool, force_new_registry, false,
           "(docs/operate/disaster-recovery.md)");
 ABSL_FLAG(bool, bootstrap, false,
           "create a new cluster on an empty state directory, even if nodes of another cluster "
-          "believe that this node is one of theirs");
+          "believe that this node is one of theirs; it does not replace -init");
 ABSL_FLAG(uint64_t, initial_group_id, 1,
           "group to create in a new cluster, or to become a member of when joining; 0: create "
           "none, and join group 1 only if the cluster has it");
@@ -420,12 +423,16 @@ Status check_security(ServerOptions& o) {
   return Status::ok();
 }
 
-Status check(ServerOptions& o) {
-  using limits::kKiB, limits::kMiB;
+Status read_state_dir(ServerOptions& o) {
   o.state_dir = absl::GetFlag(FLAGS_state_dir);
   if (o.state_dir.empty())
     return usage("-state_dir is missing: give the directory for this node's state");
   while (o.state_dir.size() > 1 && o.state_dir.back() == '/') o.state_dir.pop_back();
+  return Status::ok();
+}
+
+Status check(ServerOptions& o) {
+  using limits::kKiB, limits::kMiB;
   const uint64_t id = absl::GetFlag(FLAGS_id);
   if (id == 0 || id > limits::kNodeIdMax) {
     return usage("-id is " + (id == 0 ? std::string("missing") : std::to_string(id)) +
@@ -523,6 +530,13 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
   }
   if (!given.contains("hold_cluster_version")) MR_RETURN_IF_ERROR(check_for_lost_hold());
   MR_RETURN_IF_ERROR(check_paths(fs));
+  MR_RETURN_IF_ERROR(read_state_dir(line.options));
+  if (absl::GetFlag(FLAGS_init)) {
+    if (absl::GetFlag(FLAGS_check_config))
+      return usage("-init and -check_config cannot be combined");
+    line.action = CommandLine::Action::kInit;
+    return line;
+  }
   MR_RETURN_IF_ERROR(check(line.options));
   line.options.merge_tiny = line.options.merge || !given.contains("merge");
   line.options.has_merge_after = given.contains("merge_after_s");
@@ -537,7 +551,8 @@ std::string help_text() {
   std::string text =
       "multiraft: a replicated key-value store of many Raft groups\n\n"
       "  multiraft -state_dir=DIR -id N [-raft :8080] [-api :9090] [-join HOST:PORT,...]\n\n"
-      "Without -join and with an empty DIR the node creates a new cluster.\n\n";
+      "Without -join and with an empty DIR the node creates a new cluster. If the node serves\n"
+      "other machines, first run multiraft -init -state_dir=DIR.\n\n";
   for (const std::string name : kFlagNames) {
     // No value of these flags has the same effect as leaving them out.
     const bool has_default = name != "merge" && name != "merge_after_s";
@@ -546,9 +561,9 @@ std::string help_text() {
             std::string(flag(name).Help()) + (value.empty() ? "" : " [" + value + "]") + "\n";
   }
   text +=
-      "\nAll flags except -help, -version, -openapi, -memory_budgets and -check_config are also\n"
-      "read from MULTIRAFT_NAME in the environment (an empty value counts as not set) and from\n"
-      "-config FILE.\n"
+      "\nAll flags except -help, -version, -openapi, -memory_budgets, -check_config and -init are\n"
+      "also read from MULTIRAFT_NAME in the environment (an empty value counts as not set) and\n"
+      "from -config FILE.\n"
       "Exit status: 0 stopped or removed, 1 try again, 2 usage, 3 state directory refused,\n"
       "4 join refused, 5 disk failure.\n";
   return text;

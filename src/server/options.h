@@ -88,7 +88,15 @@ struct ServerOptions {
 
 /// Requests of the command line other than to run a server, and additional information.
 struct CommandLine {
-  enum class Action : uint8_t { kServe, kHelp, kVersion, kOpenApi, kCheckConfig, kMemoryBudgets };
+  enum class Action : uint8_t {
+    kServe,
+    kHelp,
+    kVersion,
+    kOpenApi,
+    kCheckConfig,
+    kMemoryBudgets,
+    kInit
+  };
   Action action = Action::kServe;
   ServerOptions options;
   /// Variables with our prefix that are no settings; they cause a warning.

@@ -42,7 +42,7 @@ Status assign(const std::string& name, const std::string& value, const std::stri
 /// False for flags that only concern one command line. Images use MULTIRAFT_VERSION themselves.
 bool is_setting(std::string_view name) {
   return name != "version" && name != "help" && name != "check_config" && name != "openapi" &&
-         name != "memory_budgets";
+         name != "memory_budgets" && name != "init";
 }
 
 std::string variable_of(std::string_view name) {
