@@ -116,6 +116,11 @@ class NodeHost {
   /// be used, or the engine has data that does not belong to it; nothing is erased. kUnavailable:
   /// the address cannot be used.
   static Result<std::unique_ptr<NodeHost>> start(Options options, Listener* listener = nullptr);
+  /// Initializes an empty state directory, so that a node that serves other machines may create a
+  /// cluster there, or `replace_lost_disk` may use it. Call it from a setup command, never at a
+  /// regular start: a disk that is not mounted also looks empty. Errors: kConflict: the directory
+  /// has the state of a node.
+  static Status init(const std::string& directory);
   /// Calls stop().
   virtual ~NodeHost() = default;
   /// Transfers leaderships to other nodes, finishes pending requests and ends all threads. Takes at

@@ -56,10 +56,9 @@ struct Options {
   // -- The cluster.
 
   /// Addresses (HOST:PORT) of nodes to join, tried in turn. If the list is empty and `state_dir` is
-  /// new, the node creates a new cluster. A node that is already a member uses the list only to
-  /// find the others after all addresses have changed. Danger: if the first node loses its disk and
-  /// has no list, it creates a second cluster. Give all nodes the same list from their second start
-  /// on.
+  /// new, the node creates a new cluster; if it serves other machines, that needs NodeHost::init().
+  /// A node that is already a member uses the list only to find the others after all addresses have
+  /// changed, so give all nodes the same list from their second start on.
   std::vector<std::string> join{};
   /// The group that a new cluster starts with and that a new node joins. With 0, a new cluster
   /// has none, and a new node joins group 1 only if the cluster has it.
@@ -119,7 +118,7 @@ struct Options {
 
   // -- After a disaster (docs/use/library.md). Set at most one of them, and for one start only.
 
-  /// With `join` and an empty `state_dir`: takes over the number of a node whose disk is lost.
+  /// With `join`, after NodeHost::init(): takes over the number of a node whose disk is lost.
   /// Danger: the former `state_dir` can never be used again.
   bool replace_lost_disk = false;
   /// When most voters of the registry are lost for good: creates the registry again on this node,

@@ -153,12 +153,6 @@ void Controller::ClusterAgent::warn_of_spent_flags() {
                  "-force_new_registry is ignored: it already took effect at an earlier start. "
                  "Remove it; after one start without it, it can be used again");
   }
-  if (options_.replaces_lost_disk && files_.facts().phase == state_dir::NodePhase::kMember) {
-    context_.log(raft::LogLevel::kWarn,
-                 "-replace_lost_disk is ignored: this node is a member already. Remove it, or a "
-                 "start without the disk mounted would replace the node again. -replace_disk "
-                 "does not have this risk");
-  }
 }
 
 void Controller::ClusterAgent::boots_changed() {
@@ -339,9 +333,10 @@ void Controller::ClusterAgent::called_by_other_cluster(NodeId caller, const std:
   other_cluster("node " + to_string(caller) + " (" + from + ") knows this node as node " +
                 to_string(context_.self) + " of an existing cluster, but this node has " +
                 (founded ? "created a new cluster" : "an empty state directory") +
-                ". If its disk was lost or emptied, start it with -join and -replace_lost_disk" +
+                ". If its disk was lost or emptied, run multiraft -init" +
                 (founded ? " on another, empty state directory" : "") +
-                "; if it is meant to be a cluster of its own, start it with -bootstrap");
+                ", and start the node with -join and -replace_lost_disk; if it is meant to be a "
+                "cluster of its own, start it with -bootstrap");
 }
 
 void Controller::ClusterAgent::other_cluster(const std::string& why) {

@@ -97,7 +97,8 @@ Status not_begun(const std::string& directory, const Status& cause) {
                      cause.message();
   if (cause.code() == StatusCode::kCorruption) {
     text +=
-        ". If other nodes have its data, start it with an empty directory, -join and "
+        ". If other nodes have its data, run multiraft -init on an empty directory, and start it "
+        "there with -join and "
         "-replace_lost_disk";
   } else if (cause.code() == StatusCode::kNoSpace || cause.code() == StatusCode::kIoError) {
     text +=

@@ -99,6 +99,15 @@ int64_t wait_ns(int64_t wait_ms) {
   return std::clamp<int64_t>(wait_ms, 0, kYearMs) * env::kMillisecond;
 }
 
+state_dir::FirstStart first_start(const Options& options) {
+  // Such a node has no disk that could be unmounted, and none that could hold the marker.
+  if (options.log_in_memory) return state_dir::FirstStart::kHarmless;
+  if (options.replace_lost_disk) return state_dir::FirstStart::kReplacesDisk;
+  const bool serves_other_machines = !options.security_dir.empty();
+  return options.join.empty() && serves_other_machines ? state_dir::FirstStart::kCreatesCluster
+                                                       : state_dir::FirstStart::kHarmless;
+}
+
 Status check(const Options& options) {
   if (!options.id || options.id.value > limits::kNodeIdMax)
     return wrong("id must be from 1 to 4294967294");

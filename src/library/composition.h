@@ -10,6 +10,7 @@
 #include "multiraft/status.h"
 #include "node/kv_node.h"
 #include "security/node_security.h"
+#include "state_dir/init_marker.h"
 
 namespace multiraft::library {
 
@@ -18,6 +19,7 @@ int64_t wait_ns(int64_t wait_ms);
 
 /// kInvalidArgument names the first invalid option.
 Status check(const Options& options);
+state_dir::FirstStart first_start(const Options& options);
 
 security::NodeSecurityOptions security_options(const Options& options);
 /// A node that needs no credentials serves only its own machine, unless Options::insecure is set.

@@ -19,6 +19,7 @@
 #include "library/waiting.h"
 #include "node/secure_node.h"
 #include "service/leader_transfer.h"
+#include "state_dir/init_marker.h"
 #include "state_dir/repair.h"
 
 namespace multiraft {
@@ -143,7 +144,11 @@ Status EmbeddedNode::start(const VersionRange& versions) {
   MR_RETURN_IF_ERROR(security_->start());
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
   MR_RETURN_IF_ERROR(check_engine(env_->file_system(), options_));
+  MR_RETURN_IF_ERROR(state_dir::check_init_marker(env_->file_system(), options_.state_dir,
+                                                  first_start(options_), "call NodeHost::init()"));
   MR_RETURN_IF_ERROR(node_.open(options_.id, options_.state_dir, options_.join.empty()));
+  MR_RETURN_IF_ERROR(
+      state_dir::remove_used_init_marker(env_->file_system(), options_.state_dir, node_.facts()));
   if (node_.facts().phase == state_dir::NodePhase::kRemoved && !options_.force_new_cluster) {
     return {StatusCode::kConflict, options_.state_dir +
                                        ": the node was removed from its cluster, or gives up its "
@@ -478,6 +483,11 @@ Result<std::unique_ptr<NodeHost>> start_node(Options options, Listener* listener
 
 Result<std::unique_ptr<NodeHost>> NodeHost::start(Options options, Listener* listener) {
   return library::start_node(std::move(options), listener, kSupportedVersions);
+}
+
+Status NodeHost::init(const std::string& directory) {
+  if (directory.empty()) return {StatusCode::kInvalidArgument, "state_dir is missing"};
+  return state_dir::write_init_marker(env::make_posix_environment()->file_system(), directory);
 }
 
 ProposalResult NodeHost::propose(GroupId group, std::string_view command) {

@@ -30,6 +30,7 @@
 #include "server/restored_copy.h"
 #include "server/security_plan.h"
 #include "server/store_ports.h"
+#include "state_dir/init_marker.h"
 #include "state_dir/repair.h"
 
 namespace multiraft::server {
@@ -38,6 +39,13 @@ namespace {
 CpuSample sample_cpu(const env::Clock& clock) {
   const env::ProcessUsage usage = env::process_usage();
   return {clock.now(), usage.cpu_user_ns + usage.cpu_system_ns, env::processor_count()};
+}
+
+state_dir::FirstStart first_start(const ServerOptions& options) {
+  if (options.replace_lost_disk) return state_dir::FirstStart::kReplacesDisk;
+  const bool serves_other_machines = !options.security_dir.empty();
+  return options.join.empty() && serves_other_machines ? state_dir::FirstStart::kCreatesCluster
+                                                       : state_dir::FirstStart::kHarmless;
 }
 
 class ServerImpl final : public Server {
@@ -194,6 +202,12 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
 Status ServerImpl::open_state() {
   MR_RETURN_IF_ERROR(legacy::migrate(
       env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
+  if (Status status = state_dir::check_init_marker(
+          env_.file_system(), options_.state_dir, first_start(options_),
+          "run multiraft -init -state_dir=" + options_.state_dir);
+      !status) {
+    return Status(StatusCode::kConflict, status.message());
+  }
   if (!options_.restore.empty()) {
     MR_RETURN_IF_ERROR(RestoreJob::check(env_, options_.state_dir, options_.restore,
                                          RestoreProgress(env_.clock())));
@@ -201,6 +215,8 @@ Status ServerImpl::open_state() {
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {
     return Status(StatusCode::kConflict, status.message());
   }
+  MR_RETURN_IF_ERROR(
+      state_dir::remove_used_init_marker(env_.file_system(), options_.state_dir, node_.facts()));
   MR_RETURN_IF_ERROR(prepare_restored_copy());
   if (options_.force_new_cluster) MR_RETURN_IF_ERROR(node_.separate());
   MR_RETURN_IF_ERROR(prepare_restore());

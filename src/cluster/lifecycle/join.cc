@@ -208,7 +208,7 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
           registered->raft_address +
           ". If that disk is permanently lost, start with -replace_disk=" +
           disk_id(registered->uuid) +
-          " (or once with -replace_lost_disk); otherwise start with an unused id");
+          " (or with -replace_lost_disk after -init); otherwise start with an unused id");
       refused.nodes = {{registered->id, registered->raft_address, registered->uuid}};
       return answer(refused);
     }
