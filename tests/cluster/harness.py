@@ -34,6 +34,7 @@ STEADY = (f"-election_ms={STEADY_ELECTION_MS}",)
 NOT_YET = (307, 503, 504)
 
 NOT_A_FOUNDER = re.compile(r"--?(join|force_new_|config)")
+SERVES_OTHERS = re.compile(r"--?(security_dir|insecure)")
 
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S, interval_s=0.02):
@@ -125,6 +126,7 @@ class Node:
         self.bin = BIN  # The folder of its program.
         self.env = {}  # Further environment variables.
         self.join = None
+        self.initializes = True  # Whether start() does what `multiraft -init` would, if needed.
         self.security = None  # See secure().
         self.security_mode = None
         self.process = None
@@ -174,11 +176,21 @@ class Node:
             # Small disks are mounted at the state directory, so they get a real one.
             self.state_dir.mkdir(parents=True)
             (self.state_dir / "reserve").touch()
+        if self.initializes and self.needs_init(list(map(str, command))):
+            # This saves a process, and earlier releases ignore the file.
+            self.state_dir.mkdir(parents=True, exist_ok=True)
+            (self.state_dir / "init").touch()
         env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else {}  # A flag overrides it.
         if self.namespace and self.security_mode != "strict":
             env["MULTIRAFT_INSECURE"] = "true"  # Earlier releases would refuse the flag.
         self.process = launch(command, self.log_path, {**env, **self.env})
         return self
+
+    def needs_init(self, command):
+        if "-replace_lost_disk" in command:
+            return True
+        is_founder = not self.join and not (self.state_dir / "node").exists()
+        return is_founder and any(map(SERVES_OTHERS.match, command))
 
     def is_alive(self):
         return self.process is not None and self.process.poll() is None
