@@ -71,7 +71,7 @@ def calls_of(block: str) -> list[str]:
         comment = COMMENT.search(command)
         verb, expected = comment.groups("") if comment else ("", "")
         command = COMMENT.sub("", command)
-        if re.match(r"multiraft .*-state_dir", command, re.S):
+        if re.match(r"multiraft (?!-init ).*-state_dir", command, re.S):
             function = "run_node"
         elif command.endswith("&"):
             function = "run_in_background"

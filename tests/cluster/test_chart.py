@@ -94,7 +94,7 @@ def test_Pods_GetTheImage_AndTheirOwnPlacement():
 
 def test_Settings_AreTheFlagsOfTheServer():
     flags = set(re.findall(r"^- `-(\w+)", (ROOT / "docs/reference/flags.md").read_text(), re.M))
-    flags -= {"version", "help", "openapi", "memory_budgets", "check_config"}
+    flags -= {"version", "help", "openapi", "memory_budgets", "check_config", "init"}
     assert set((CHART / "settings.txt").read_text().split()) == flags
 
 
