@@ -364,6 +364,7 @@ std::vector<registry::RegistryCommand> commands() {
       registry::PutFeed{"all"},
       registry::PutFeed{"copy", "", "", "", 1, /*makes_compact=*/true},
       registry::FeedPinned{1},
+      registry::NoteFeedRestart{1, 0, true},
       registry::SetFeedConsumer{1, {}, {2, 2, 0}},
       registry::ReportBackup{"backup-1", "s3://b/p", "ab12", "", 1, 300, 2},
       registry::ReportBackup{

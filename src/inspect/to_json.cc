@@ -138,7 +138,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",     "CheckedCommand",
         "PutFeed",          "DeleteFeed",        "FeedPinned",        "ReportBackup",
         "DeleteBackup",     "VoteMoved",         "AbandonSuccessors", "SetFeedConsumer",
-        "NoteBackupEvent",  "BeginEpoch",        "UpdateFence",       "NoteFirstWrite"};
+        "NoteBackupEvent",  "BeginEpoch",        "UpdateFence",       "NoteFirstWrite",
+        "NoteFeedRestart"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

@@ -335,6 +335,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(lacks_history_, false)) return;
   io(view_->epoch(), view_->is_written_, view_->fences());
   for (const BackupRecord& backup : *view_->backups()) io(backup.checks);
+  for (const FeedRecord& feed : *view_->feeds()) io(feed.open_restart);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {

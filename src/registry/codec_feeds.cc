@@ -53,7 +53,8 @@ bool RegistryReader::read_backup_details(ByteReader& in, RegistryView& view) {
 bool has_history_section(const RegistryView& view) {
   const auto has_checks = [](const BackupRecord& each) { return each.checks != BackupChecks(); };
   return view.epoch() != Epoch() || view.is_written_ || view.fences() != FenceTable() ||
-         std::ranges::any_of(*view.backups(), has_checks);
+         std::ranges::any_of(*view.backups(), has_checks) ||
+         std::ranges::any_of(*view.feeds(), &FeedRecord::open_restart);
 }
 
 bool RegistryReader::read_history(ByteReader& in, RegistryView& view) {
@@ -62,6 +63,9 @@ bool RegistryReader::read_history(ByteReader& in, RegistryView& view) {
   FieldDecoder io{in};
   io(view.epoch_, view.is_written_, fences);
   for (BackupRecord& backup : backups) io(backup.checks);
+  FeedTable feeds = *view.feeds();
+  for (FeedRecord& feed : feeds) io(feed.open_restart);
+  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
   if (in.failed() || !view.epoch_.is_valid() || !fences.is_valid() || !are_valid(backups)) {
     return false;
   }

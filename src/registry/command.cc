@@ -188,6 +188,7 @@ struct CommandFields {
     unless_default(c.makes_compact);
   }
   void operator()(SetFeedConsumer& c) { io(c.number, c.expected, c.wanted); }
+  void operator()(NoteFeedRestart& c) { io(c.number, c.ended, c.clears_owner); }
   void operator()(DeleteFeed& c) { io(c.name); }
   void operator()(FeedPinned& c) { io(c.number); }
   void operator()(ReportBackup& c) {
@@ -238,6 +239,7 @@ constexpr Addition kAdditions[] = {
     {62, version_of(Feature::kEpochs)},            // BeginEpoch.
     {63, version_of(Feature::kWriteFences)},       // UpdateFence.
     {64, version_of(Feature::kRisingLoads)},       // NoteFirstWrite.
+    {65, version_of(Feature::kFeedProgress)},      // NoteFeedRestart.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

@@ -555,18 +555,17 @@ struct NoteFirstWrite {
 };
 
 /// The position in this list, from 1, is the number of the command in the log: only append here.
-using CommandVariant =
-    std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
-                 SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
-                 RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
-                 ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
-                 ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
-                 DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
-                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
-                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
-                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
-                 DeleteFeed, FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors,
-                 SetFeedConsumer, NoteBackupEvent, BeginEpoch, UpdateFence, NoteFirstWrite>;
+using CommandVariant = std::variant<
+    Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved, SetRole,
+    UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed, RaiseClusterVersion,
+    RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed, ChangeMembers, RemoveNode,
+    DrainNode, NodeDrained, CancelOperation, EnableRanges, ReserveSplit, SplitDone, DropReservation,
+    RecoverGroups, LearnGroups, PutRule, DeleteRule, PausePlacement, PlaceReplicas, MergeRanges,
+    MergeDecided, RangeThawed, ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes,
+    FillGap, PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
+    ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed, DeleteFeed,
+    FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors, SetFeedConsumer,
+    NoteBackupEvent, BeginEpoch, UpdateFence, NoteFirstWrite, NoteFeedRestart>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

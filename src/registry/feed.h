@@ -51,6 +51,9 @@ struct FeedRecord {
   // -- From cluster version 6 on. A snapshot has them in a section of its own.
   bool is_compact = false;
   FeedConsumer consumer = {};
+  /// From cluster version 7 on. Unless it is 0, the feed was restarted after a loss, at this
+  /// version of the registry, and no consumer has acknowledged a complete copy since.
+  uint64_t open_restart = 0;
 
   bool has_later_fields() const { return is_compact || consumer != FeedConsumer(); }
   /// While this is true, a range without the pin has not lost it.
@@ -106,6 +109,15 @@ struct SetFeedConsumer {
   FeedConsumer expected = {};
   FeedConsumer wanted = {};
   friend bool operator==(const SetFeedConsumer&, const SetFeedConsumer&) = default;
+};
+
+/// Sets or clears FeedRecord::open_restart.
+struct NoteFeedRestart {
+  uint64_t number = 0;
+  /// 0: a restart begins. Otherwise this restart has ended, and a later one is not affected.
+  uint64_t ended = 0;
+  bool clears_owner = false;  ///< When a restart begins.
+  friend bool operator==(const NoteFeedRestart&, const NoteFeedRestart&) = default;
 };
 
 }  // namespace multiraft::registry

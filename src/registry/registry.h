@@ -171,6 +171,7 @@ class Registry {
   RegistryOutcome run(const DeleteFeed& command);
   RegistryOutcome run(const FeedPinned& command);
   RegistryOutcome run(const SetFeedConsumer& command);
+  RegistryOutcome run(const NoteFeedRestart& command);
   RegistryOutcome store_feeds(FeedTable feeds);
 
   // -- registry_backups.cc

@@ -130,4 +130,14 @@ RegistryOutcome Registry::run(const SetFeedConsumer& c) {
   return store_feeds(std::move(feeds));
 }
 
+RegistryOutcome Registry::run(const NoteFeedRestart& c) {
+  FeedTable feeds = *view_->feeds();
+  const auto feed = std::ranges::find(feeds, c.number, &FeedRecord::number);
+  if (feed == feeds.end()) return not_found("the feed has been deleted");
+  if (c.ended != 0 && c.ended != feed->open_restart) return nothing_to_do();
+  feed->open_restart = c.ended != 0 ? 0 : new_lasting_version();
+  if (c.ended == 0 && c.clears_owner) feed->consumer.owner = 0;
+  return store_feeds(std::move(feeds));
+}
+
 }  // namespace multiraft::registry

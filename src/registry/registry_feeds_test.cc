@@ -135,6 +135,22 @@ TEST_F(RegistryFeeds, Snapshot_EndsWithTheFeeds_AndABackupHasNone) {
   EXPECT_TRUE(RegistryReader::read(state(RegistryWriter::Purpose::kBackup))->feeds()->empty());
 }
 
+TEST_F(RegistryFeeds, Restart_IsStored_AndNotEndedByTheCopyOfAnEarlierOne) {
+  apply_(PutFeed{"f"});
+  const uint64_t number = feed("f").number;
+  apply_(SetFeedConsumer{number, {}, {9, 9, 9}});
+  apply_(NoteFeedRestart{number});
+  const uint64_t first = feed("f").open_restart;
+  EXPECT_EQ(feed("f").consumer.owner, 9u);
+  apply_(NoteFeedRestart{number, 0, true});
+  EXPECT_EQ(feed("f").consumer.owner, 0u);
+  EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+  EXPECT_FALSE(apply_(NoteFeedRestart{number, first}).changed);
+  EXPECT_TRUE(apply_(NoteFeedRestart{number, feed("f").open_restart}).changed);
+  EXPECT_EQ(feed("f").open_restart, 0u);
+  EXPECT_EQ(hex_of(NoteFeedRestart{7, 8, true}).substr(4), "0700000000000000080000000000000001");
+}
+
 TEST_F(RegistryFeeds, Feed_BecomesCompact_AndStaysSo) {
   apply_(PutFeed{"f"});
   const uint64_t number = feed("f").number;

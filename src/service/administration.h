@@ -75,7 +75,7 @@ using Change =
                  registry::UpdateRestore, registry::PutFeed, registry::DeleteFeed,
                  registry::FeedPinned, registry::SetFeedConsumer, registry::ReportBackup,
                  registry::DeleteBackup, registry::NoteBackupEvent, registry::BeginEpoch,
-                 registry::UpdateFence, registry::NoteFirstWrite>;
+                 registry::UpdateFence, registry::NoteFirstWrite, registry::NoteFeedRestart>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;

@@ -66,6 +66,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   if (is_one_of<DeleteFeed, registry::FeedPinned, SetFeedConsumer>(change)) return "no_such_feed";
+  if (is_one_of<registry::NoteFeedRestart>(change)) return "no_such_feed";
   if (is_one_of<registry::UpdateFence>(change)) return "no_such_fence";
   if (is_about_backups(change)) return "no_such_backup";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";

@@ -41,6 +41,7 @@ std::string text_of(const registry::UpdateRestore& c) { return "restore " + std:
 std::string text_of(const registry::PutFeed& c) { return "put feed " + c.name; }
 std::string text_of(const registry::DeleteFeed& c) { return "delete feed " + c.name; }
 std::string text_of(const registry::FeedPinned& c) { return "pinned " + std::to_string(c.number); }
+std::string text_of(const registry::NoteFeedRestart& /*c*/) { return "feed restart"; }
 std::string text_of(const registry::SetFeedConsumer& c) {
   return "consumer of " + std::to_string(c.number);
 }
