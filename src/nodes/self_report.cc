@@ -40,7 +40,8 @@ std::string encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   // An optional field is written if it, or any later one, has a value.
-  const bool has_cuts = !report.cuts.empty() || !report.history.losses.empty();
+  const bool has_losses = !report.history.losses.empty() || report.history.short_bytes_max != 0;
+  const bool has_cuts = has_losses || !report.cuts.empty();
   const bool has_history = has_cuts || !report.history.empty();
   const bool has_usage = has_history || report.initial_group != GroupUsage::kUnknown;
   const bool has_replication = has_usage || report.replication_revision != 0;
@@ -55,7 +56,8 @@ std::string encode(const SelfReport& report) {
   if (has_usage) io(report.initial_group);
   if (has_history) io(report.history);
   if (has_cuts) io(report.cuts);
-  if (!report.history.losses.empty()) io(report.history.losses);
+  if (has_losses) io(report.history.losses);
+  if (report.history.short_bytes_max != 0) io(report.history.short_bytes_max);
   return bytes;
 }
 
@@ -85,6 +87,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
       if (in.remaining() > 0) io(report.history);
       if (in.remaining() > 0) io(report.cuts);
       if (in.remaining() >= sizeof(uint32_t)) io(report.history.losses);
+      if (in.remaining() >= sizeof(uint64_t)) io(report.history.short_bytes_max);
     }
   }
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);

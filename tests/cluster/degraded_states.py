@@ -271,6 +271,17 @@ def disk_low(site: Site) -> None:
     site.write_until(site.is_log_stalled, "the log is out of space")
 
 
+@state()
+def disk_short(site: Site) -> None:
+    require_root()
+    site.stack.enter_context(small_disk(site.tested.state_dir, 400))
+    site.stack.callback(site.tested.kill)
+    (site.tested.state_dir / "reserve").touch()
+    site.start()
+    site.change("PUT", "/v1/feeds/orders", {"prefix": "orders/"})
+    leave_free(site.tested, 160)
+
+
 # -- Groups.
 
 

@@ -128,6 +128,9 @@ void DiskGuard::read() {
   if (space->total_bytes != 0) total_bytes_ = space->total_bytes;
   const uint64_t ample_bytes = 2 * thresholds_.ok_bytes;
   missing_bytes_ = static_cast<int64_t>(ample_bytes - std::min(ample_bytes, space->free_bytes));
+  // Saved values alone may grow by their whole budget, so the warning comes at least that early.
+  warning_bytes_ =
+      ample_bytes + std::max(ample_bytes / 4, disk_budget(DiskUse::kHistory, space->total_bytes));
   is_almost_low_ = space->free_bytes < thresholds_.ok_bytes + thresholds_.reserve_bytes;
   const DiskState before = state_;
   const uint64_t files = space->total_files == 0 ? kNoLimit : space->free_files;
@@ -181,6 +184,13 @@ DiskPressure DiskGuard::pressure() const {
   if (missing_bytes == 0) return DiskPressure::kNone;
   return missing_bytes <= spare_log_bytes_.load(std::memory_order_relaxed) ? DiskPressure::kShort
                                                                            : DiskPressure::kTight;
+}
+
+bool DiskGuard::is_almost_tight() const {
+  const int64_t spare_bytes =
+      std::max<int64_t>(spare_log_bytes_.load(std::memory_order_relaxed), 0);
+  const uint64_t warning_bytes = warning_bytes_.load(std::memory_order_relaxed);
+  return free_bytes() < warning_bytes - std::min(warning_bytes, static_cast<uint64_t>(spare_bytes));
 }
 
 std::optional<uint64_t> DiskGuard::free_files() const {

@@ -88,6 +88,8 @@ class DiskGuard {
   DiskPressure pressure() const;
   /// True if the disk is low, or so close to it that only a prompt reaction avoids that.
   bool is_almost_low() const { return low() || is_almost_low_.load(std::memory_order_relaxed); }
+  /// True from well before DiskPressure::kTight on, so that an operator has time to prevent it.
+  bool is_almost_tight() const;
   /// What the table of budgets allows at the present pressure.
   uint64_t budget(DiskUse use) const { return disk_budget(use, total_bytes(), pressure()); }
   /// A worker reports a change of the space that its log would free under DiskPressure::kShort.
@@ -119,7 +121,8 @@ class DiskGuard {
   std::atomic<DiskState> state_{DiskState::kOk};
   std::atomic<uint64_t> free_bytes_{0};
   std::atomic<uint64_t> total_bytes_{UINT64_MAX};
-  std::atomic<int64_t> missing_bytes_{0};  ///< Until space is no longer short.
+  std::atomic<int64_t> missing_bytes_{0};   ///< Until space is no longer short.
+  std::atomic<uint64_t> warning_bytes_{0};  ///< The free space below which it is almost tight.
   std::atomic<bool> is_almost_low_{false};
   std::atomic<int64_t> spare_log_bytes_{0};
   std::atomic<uint64_t> free_files_{UINT64_MAX};

@@ -18,6 +18,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "engine_stalled",
     "worker_stalled",
     "disk_low",
+    "disk_short",
     "replicas_stopped",
     "restore_incomplete",
     "write_fence",

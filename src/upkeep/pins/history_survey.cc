@@ -47,9 +47,13 @@ void HistorySurvey::add(GroupId id, const PinnedRange& range) {
   histories_.push_back(std::move(history));
 }
 
-HistorySurvey::Result HistorySurvey::finish(uint64_t node_bytes_max) {
+HistorySurvey::Result HistorySurvey::finish(const host::DiskGuard& disk) {
   Result result;
-  result.report.node_bytes_max = node_bytes_max;
+  result.report.node_bytes_max = node_history_bytes_max(disk);
+  if (disk.is_almost_tight()) {
+    result.report.short_bytes_max =
+        host::disk_budget(host::DiskUse::kHistory, disk.total_bytes(), host::DiskPressure::kTight);
+  }
   result.snapshots = snapshots_.size();
   result.snapshot_bytes = std::move(snapshot_bytes_);
   result.full_ranges = std::move(full_ranges_);

@@ -28,7 +28,7 @@ class HistorySurvey {
       : options_(options), view_(view), now_(now) {}
 
   void add(GroupId id, const PinnedRange& range);
-  Result finish(uint64_t node_bytes_max);
+  Result finish(const host::DiskGuard& disk);
 
  private:
   const PinKeeperOptions& options_;

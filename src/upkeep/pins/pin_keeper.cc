@@ -244,7 +244,7 @@ class PinKeeper::Work {
   void survey(const registry::RegistryView& view) {
     HistorySurvey survey(options_, view, wall_time());
     for (const GroupId id : unsettled_) survey.add(id, *ranges_.at(id));
-    HistorySurvey::Result result = survey.finish(node_history_bytes_max(host_->disk()));
+    HistorySurvey::Result result = survey.finish(host_->disk());
     is_space_tight_ = result.space.is_tight;
     for (const auto& [id, pin] : result.space.drops) {
       Range& range = *ranges_.at(id);
