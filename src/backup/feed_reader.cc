@@ -110,14 +110,7 @@ Failure FeedReader::run(std::string position) {
 }
 
 MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::string& position) {
-  if (!options_.is_exclusive) {
-    // A script that was written for 0.4.0 reads like this, acknowledges with requests of its own,
-    // and relies on the restart. Its feed is never compact, and has no recorded consumer.
-    const bool may_be_consumer =
-        !feed.compact.value_or(false) && !feed.has_consumer.value_or(false);
-    const bool is_lost = feed.state == "lost";
-    return position.empty() && is_lost && may_be_consumer ? restart() : std::nullopt;
-  }
+  if (!options_.is_exclusive) return std::nullopt;
   if (!position.empty() && !session_.empty()) return std::nullopt;
   if (options_.makes_compact) {
     if (MaybeFailure failure = make_compact(feed)) return failure;

@@ -55,8 +55,9 @@ class FeedReader final : private ChangeConsumer {
   FeedReader(client::Client& client, client::Client& ack_client, SnapshotHolder& snapshots,
              env::Environment& env, FeedOptions options, FeedConsumer& consumer);
 
-  /// Delivers the changes after `position`. Without one it restarts the feed if that is lost, and
-  /// begins with the first copy. Once the feed is found, it waits through outages.
+  /// Delivers the changes after `position`. Without one it begins with the first copy, after
+  /// an exclusive reader has restarted a lost feed. Once the feed is found, it waits through
+  /// outages.
   ///
   /// If the result is_history_gone(), changes are missing, and the consumer can only run again
   /// without a position. The code `feed_in_use` means that the feed has another consumer, and

@@ -82,7 +82,6 @@ Status ChangePrinter::open(const Arguments& arguments) {
     }
     checkpoint_ns_ = *interval;
   }
-  prints_progress_ = arguments.has("progress");
   first_position_ = arguments.text("position");
   if (arguments.has("position")) {
     if (first_position_.empty() || !is_position_text(first_position_)) {
@@ -99,11 +98,27 @@ Status ChangePrinter::open(const Arguments& arguments) {
   return Status::ok();
 }
 
+/// A program that has so far got only checkpoints may discard everything after the last one when it
+/// restarts. It would lose those changes if the output suddenly continued after them.
+Status ChangePrinter::choose_progress(const Arguments& arguments) {
+  if (arguments.has("checkpoints-only")) {
+    progress_ = Progress::kNever;
+    return Status::ok();
+  }
+  const bool is_new = file_ && file_->position().empty() && file_->former_position().empty();
+  if (!arguments.has("progress") && !is_new && !(file_ && file_->has_progress())) {
+    return Status::ok();
+  }
+  progress_ = Progress::kAlways;
+  return file_ && !file_->has_progress() ? file_->note_progress() : Status::ok();
+}
+
 /// The old position must not survive, because the output no longer continues it.
 Status ChangePrinter::reset() {
   if (file_) MR_RETURN_IF_ERROR(file_->store(""));
   is_in_first_copy_ = true;
   is_consumer_stored_ = false;
+  has_printed_changes_ = false;
   print("reset", {{"event", "reset"}});
   flush();
   return Status::ok();
@@ -124,7 +139,7 @@ Status ChangePrinter::take(std::span<const backup::KeyChange> changes) {
     }
   }
   flush();
-  has_unstored_changes_ |= !changes.empty();
+  has_printed_changes_ |= !changes.empty();
   if (changes.empty()) exit_if_pipe_closes(0);
   return Status::ok();
 }
@@ -137,15 +152,14 @@ Status ChangePrinter::checkpoint(const backup::Checkpoint& checkpoint) {
 }
 
 Result<bool> ChangePrinter::keep_progress(const std::string& position) {
-  if (file_ && !std::exchange(is_consumer_stored_, true)) {
-    MR_RETURN_IF_ERROR(file_->store_consumer(position));
-  }
-  if (prints_progress_) {
+  const bool is_first = !std::exchange(is_consumer_stored_, true);
+  if (file_ && is_first) MR_RETURN_IF_ERROR(file_->store_consumer(position));
+  // The position at which a stream begins would save the next run nothing.
+  if (progress_ == Progress::kAlways && (has_printed_changes_ || !is_first)) {
     print("progress\t" + printable(position), {{"event", "progress"}, {"position", position}});
     MR_RETURN_IF_ERROR(store(position));
     return true;
   }
-  if (file_ && has_unstored_changes_) note_long_backlog();
   // A run that finds no position begins a new copy, which needs none of these changes.
   return is_in_first_copy_;
 }
@@ -158,19 +172,9 @@ Status ChangePrinter::note_idle(const backup::Checkpoint& checkpoint) {
 
 Status ChangePrinter::store(const std::string& position) {
   flush();
-  unstored_offers_ = 0;
-  has_unstored_changes_ = false;
   if (!file_) return Status::ok();
   MR_RETURN_IF_ERROR(await_delivery());
   return file_->store(position);
-}
-
-/// Offers come at most once per second, so this many of them outlast two intervals.
-void ChangePrinter::note_long_backlog() {
-  if (++unstored_offers_ != 2 + 2 * checkpoint_ns_ / env::kSecond) return;
-  session_.complain(
-      "the next checkpoint is late, and a new run would print these changes again. With "
-      "--progress, it continues where this one ends");
 }
 
 /// Each write ends with a line, so that a command that is killed leaves no half of a short one.

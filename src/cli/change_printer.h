@@ -25,8 +25,10 @@ class ChangePrinter final : public backup::FeedConsumer {
  public:
   explicit ChangePrinter(Session& session) : session_(session) {}
 
-  /// Reads the three options above and --progress, and locks the position file.
+  /// Reads the three options above, and locks the position file.
   Status open(const Arguments& arguments);
+  /// For a feed, after open(): decides whether it has positions between checkpoints.
+  Status choose_progress(const Arguments& arguments);
   int64_t checkpoint_ns() const { return checkpoint_ns_; }
   /// Empty if there is none.
   const std::string& first_position() const { return first_position_; }
@@ -34,7 +36,9 @@ class ChangePrinter final : public backup::FeedConsumer {
   std::string former_position() const { return file_ ? file_->former_position() : ""; }
   bool is_in_first_copy() const { return is_in_first_copy_; }
 
-  void note_compact() override { prints_progress_ = true; }
+  void note_compact() override {
+    if (progress_ == Progress::kIfCompact) progress_ = Progress::kAlways;
+  }
   Status reset() override;
   Status resume(const std::string& position) override;
   Status take(std::span<const backup::KeyChange> changes) override;
@@ -44,8 +48,9 @@ class ChangePrinter final : public backup::FeedConsumer {
   void note_outage(const backup::Failure& failure) override { session_.report_outage(failure); }
 
  private:
+  enum class Progress : uint8_t { kNever, kIfCompact, kAlways };
+
   Status store(const std::string& position);
-  void note_long_backlog();
   void print(const std::string& line, const json::object& item);
   void flush();
 
@@ -53,13 +58,10 @@ class ChangePrinter final : public backup::FeedConsumer {
   int64_t checkpoint_ns_ = 5 * env::kSecond;
   std::string first_position_;
   std::optional<PositionFile> file_;
-  /// A program that was written for 0.4.0 discards what it has got since the last checkpoint when
-  /// it restarts. It would lose those changes if the output continued after them.
-  bool prints_progress_ = false;
+  Progress progress_ = Progress::kIfCompact;
   bool is_in_first_copy_ = false;
   bool is_consumer_stored_ = false;
-  int64_t unstored_offers_ = 0;  ///< Since the last checkpoint.
-  bool has_unstored_changes_ = false;
+  bool has_printed_changes_ = false;
   size_t buffered_bytes_ = 0;
 };
 

@@ -42,8 +42,11 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"compact", "compact"},
                      {"has consumer", "has_consumer"}},
                     with_keys_text(answer.json()));
-  if (const auto why = responses::from_json<responses::Feed>(answer.json()).lost_detail) {
-    session.complain("the feed is lost: " + *why);
+  const auto feed = responses::from_json<responses::Feed>(answer.json());
+  if (feed.lost_detail) {
+    session.complain("the feed is lost: " + *feed.lost_detail);
+  } else if (feed.awaits_copy) {
+    session.complain("the feed was lost, and its consumer has not acknowledged a new copy yet");
   }
   return Exit::kOk;
 }
@@ -143,13 +146,14 @@ std::string advice_after(const backup::Failure& end, const Arguments& arguments,
     return "another process now consumes the feed. Give each consumer a feed of its own";
   }
   if (!backup::is_history_gone(end)) return "";
+  const bool has_begun_anew = arguments.has("reset-if-lost") || !arguments.has("position");
+  if (!is_exclusive && has_begun_anew && !backup::has_code(end, "snapshot_expired")) {
+    return "the feed has lost changes, and only its consumer can restart it, with --position-file "
+           "or --exclusive. To look at the keys, use multiraftctl export";
+  }
   if (!arguments.has("reset-if-lost")) {
     return "the feed has lost changes, so its output cannot continue: add --reset-if-lost to begin "
            "again with all keys";
-  }
-  if (!is_exclusive && !backup::has_code(end, "snapshot_expired")) {
-    return "the feed is lost, and only its consumer can restart it: add --position-file or "
-           "--exclusive";
   }
   return "each copy was lost before its keys were printed: read the output faster, or raise "
          "-history_max_mb";
@@ -162,9 +166,9 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   ChangePrinter printer(session);
-  if (const Status opened = printer.open(arguments); !opened) {
-    return session.refuse_usage(opened.message());
-  }
+  Status opened = printer.open(arguments);
+  if (opened) opened = printer.choose_progress(arguments);
+  if (!opened) return session.refuse_usage(opened.message());
   session.spread_load();
   CommandSnapshots snapshots(session);
   const std::unique_ptr<client::Client> ack_client = session.another_client();
@@ -216,19 +220,21 @@ std::vector<Command> feed_commands() {
        "Prints the keys of a feed and then their changes, with checkpoints, until interrupted.",
        {kFeedName},
        {{"position-file", "FILE",
-         "begin after the position in this file; store each checkpoint there, and acknowledge it"},
+         "begin after the position in this file; store each later one there, and acknowledge it"},
         kPositionOption,
         kCheckpointOption,
         {"reset-if-lost", "",
          "if changes are lost, print all keys again instead of exiting with 4"},
         {"progress", "",
-         "also print and store positions between checkpoints, as a compact feed always does"},
+         "print positions between checkpoints too, which is the default with a new position file"},
+        {"checkpoints-only", "",
+         "print and store no other positions, for a program that commits only at checkpoints"},
         {"idle", "", "print a line at each interval while nothing changes"},
         {"exclusive", "", "be the feed's one consumer, as with --position-file, but store nothing"},
         {"take-over", "", "become the feed's consumer even if it has another one"}},
        run_feed_read,
        kShowsCluster,
-       {excludes("position", {"position-file"})}},
+       {excludes("position", {"position-file"}), excludes("progress", {"checkpoints-only"})}},
       {"feed ack",
        "Lets a feed forget the changes up to a position that you have stored.",
        {kFeedName, {"POSITION", "the position of a checkpoint"}},

@@ -45,6 +45,9 @@ Result<PositionFile> PositionFile::open(env::FileSystem& files, const std::strin
   file.lock_ = std::move(*lock);
   MR_RETURN_IF_ERROR(file.read(file.path_, file.position_));
   MR_RETURN_IF_ERROR(file.read(file.path_ + kConsumer, file.former_position_));
+  const Result<bool> has_progress = files.exists(file.path_ + kProgress);
+  if (!has_progress) return has_progress.status();
+  file.has_progress_ = *has_progress;
   return file;
 }
 

@@ -13,7 +13,8 @@ namespace multiraft::cli {
 bool is_position_text(std::string_view text);
 
 /// Beside the file are FILE.lock, and FILE.consumer with some earlier position. The latter proves
-/// who the consumer is while FILE has no position. All writes are atomic and durable.
+/// who the consumer is while FILE has no position. FILE.progress exists if the program that reads
+/// the output stores it between checkpoints too. All writes are atomic and durable.
 class PositionFile {
  public:
   /// Locks and reads the file, which need not exist. If `path` is a symbolic link, all files are
@@ -23,13 +24,16 @@ class PositionFile {
   // -- As open() has found them; empty if there is none.
   const std::string& position() const { return position_; }
   const std::string& former_position() const { return former_position_; }
+  bool has_progress() const { return has_progress_; }
 
+  Status note_progress() { return write(path_ + kProgress, ""); }
   /// An empty position makes the next run begin with all keys.
   Status store(const std::string& position) { return write(path_, position); }
   Status store_consumer(const std::string& position) { return write(path_ + kConsumer, position); }
 
  private:
   static constexpr const char* kConsumer = ".consumer";
+  static constexpr const char* kProgress = ".progress";
 
   PositionFile(env::FileSystem& files, std::string path) : files_(&files), path_(std::move(path)) {}
   Status read(const std::string& path, std::string& position);
@@ -40,6 +44,7 @@ class PositionFile {
   std::unique_ptr<env::FileLock> lock_;
   std::string position_;
   std::string former_position_;
+  bool has_progress_ = false;
 };
 
 }  // namespace multiraft::cli

@@ -11,7 +11,7 @@ from harness import STEADY, Node, eventually
 from lockers import finish, launcher
 from test_backup import ctl
 from test_backup_faults import one_node, write
-from test_cli_feeds import QUICK, NewCluster, Start, await_position, kill, lines_until
+from test_cli_feeds import QUICK, NewCluster, Start, await_position, kill, kinds_of, lines_until
 
 Lines = list[list[str]]
 
@@ -81,7 +81,7 @@ def test_ConsumerWithoutItsPosition_BeginsAgain_AndNeedsNoTakeover(
     write(node, "/v1/kv/again/1")
     for _ in range(3):
         reader = start([node], "feed", "read", "again", "--position-file", file)
-        assert [line[0] for line in catch_up(reader, file)] == ["reset", "put", "checkpoint"]
+        assert kinds_of(catch_up(reader, file)) == ["reset", "put", "checkpoint"]
         await_consumer(node, "again")
         kill(reader)
         file.unlink()
@@ -105,7 +105,7 @@ def test_ExclusiveReader_ResumesFromAPositionThatItsProgramHasStored(
 def test_InterruptedRuns_ContinueEachOther(
         node: Node, start: Start, tmp_path: pathlib.Path, is_compact: bool, work: str) -> None:
     name, file = f"{work}-{is_compact}", tmp_path / "position"
-    words = ("feed", "read", name, "--position-file", file, *([] if is_compact else ["--progress"]))
+    words = ("feed", "read", name, "--position-file", file)
     ctl(node, "feed", "create", name, f"{name}/", *(["--compact"] if is_compact else []))
     if work == "backlog":
         reader = start([node], *words)
@@ -141,20 +141,25 @@ def test_BacklogOfLargeBatches_HasPositionsBetweenThem(node: Node, start: Start)
     assert len(lines + lines_until(reader, "progress")) < 5000
 
 
+@pytest.mark.parametrize("name", ["flag", "older-file"])
 def test_ProgramThatKnowsOnlyCheckpoints_GetsAnInterruptedBacklogAgain(
-        node: Node, start: Start, tmp_path: pathlib.Path) -> None:
+        node: Node, start: Start, tmp_path: pathlib.Path, name: str) -> None:
     file = tmp_path / "position"
-    words = ("feed", "read", "plain", "--position-file", file)
-    ctl(node, "feed", "create", "plain", "plain/")
+    words = ["feed", "read", name, "--position-file", file]
+    ctl(node, "feed", "create", name, f"{name}/")
     reader = start([node], *words)
     checkpoint = catch_up(reader, file)[-1][2]
     kill(reader)
-    keys = fill(node, "plain/", 4000, "v" * 1000)
+    if name == "flag":
+        words.append("--checkpoints-only")
+    else:
+        (tmp_path / "position.progress").unlink()
+    keys = fill(node, f"{name}/", 4000, "v" * 1000)
     reader = start([node], *words)
     lines_until(reader, "put")
     with pytest.raises(subprocess.TimeoutExpired):
         reader.wait(1.1)
-    lines_until(reader, "put\tplain/003000")
+    lines_until(reader, f"put\t{name}/003000")
     kill(reader)
     lines = lines_until(start([node], *words), "checkpoint")
     assert lines[0] == ["resume", checkpoint] and keys_in(lines) == keys

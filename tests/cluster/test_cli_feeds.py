@@ -42,6 +42,11 @@ def lines_until(process: subprocess.Popen[str], last: str) -> list[list[str]]:
     raise AssertionError((lines, finish(process)))
 
 
+def kinds_of(lines: list[list[str]]) -> list[str]:
+    """Leaves out `progress`, which depends on the speed of the machine."""
+    return [line[0] for line in lines if line[0] != "progress"]
+
+
 def await_position(file: pathlib.Path, position: str) -> None:
     eventually(lambda: file.read_text() == position + "\n", "the position is stored")
 
@@ -61,7 +66,7 @@ def test_Feed_IsReadFromItsKeys_AndResumedFromItsFile(
     assert "billing  orders/*" in ctl(node, "feed", "list")
     first = start([node], *words)
     *keys, checkpoint = lines_until(first, "checkpoint")
-    assert keys == [["reset"], ["put", "orders/1", "v"]]
+    assert [line for line in keys if line[0] != "progress"] == [["reset"], ["put", "orders/1", "v"]]
     await_position(file, checkpoint[2])
     assert "position file" in ctl(node, *words, status=2)
     kill(first)
@@ -69,7 +74,8 @@ def test_Feed_IsReadFromItsKeys_AndResumedFromItsFile(
     stored = file.read_text().strip()
     ctl(node, "del", "orders/1")
     second = start([node], *words)
-    changes = [line for line in lines_until(second, "delete") if line[0] != "checkpoint"]
+    changes = [line for line in lines_until(second, "delete")
+               if line[0] not in ("checkpoint", "progress")]
     assert changes == [["resume", stored], ["delete", "orders/1", ""]]
     ctl(node, "feed", "ack", "billing", lines_until(second, "checkpoint")[-1][2])
     assert json.loads(ctl(node, "-o", "json", "feed", "show", "billing"))["state"] == "active"
@@ -125,19 +131,22 @@ def test_LostFeed_EndsItsReader_UnlessThatMayBeginAgain(
     status, _, error = finish(start([node], *words))
     assert status == 4 and "--reset-if-lost" in error
     lines = lines_until(start([node], *words, "--reset-if-lost"), "checkpoint")
-    assert [line[0] for line in lines] == ["resume", "reset", "put", "checkpoint"]
+    assert kinds_of(lines) == ["resume", "reset", "put", "checkpoint"]
 
 
 def replay(output: pathlib.Path) -> list[dict[str, str]]:
     """Checks that no change is missing or repeated. Returns the state at each checkpoint."""
     state: dict[str, str] = {}
     at_position: dict[str, dict[str, str]] = {}
+    at_progress: dict[str, dict[str, str]] = {}
     for line in output.read_text().split("\n")[:-1]:
         event: Event = json.loads(line)
         if event["event"] == "reset":
             state = {}
         elif event["event"] == "resume":
-            state = dict(at_position[event["position"]])
+            state = dict((at_progress | at_position)[event["position"]])
+        elif event["event"] == "progress":
+            at_progress[event["position"]] = dict(state)
         elif event["event"] == "checkpoint":
             assert (len(state), sum(map(balance_of, state.values()))) == (len(ACCOUNTS), TOTAL)
             at_position[event["position"]] = dict(state)
