@@ -15,6 +15,7 @@ mr_module(keyspace
           history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
           watch/merged_catch_up.cc watch/merged_checkpoints.cc watch/merged_feeds.cc
           watch/merged_scan.cc history/feed_consumers.cc history/feed_lookup.cc
+          history/feed_restarts.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test

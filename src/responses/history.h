@@ -91,6 +91,7 @@ struct Feed {
   std::optional<bool> has_consumer{};
   std::optional<std::string> lost_reason{};
   std::optional<std::string> lost_detail{};
+  std::optional<bool> awaits_copy{};
 
   static void fields(auto& io, auto& self) {
     io(kText, "name", self.name);
@@ -109,6 +110,8 @@ struct Feed {
     io(one_of("'history_limit' 'disk_space' 'large_write' 'unknown'"), "lost_reason",
        self.lost_reason, "Only for a lost feed");
     io(kText, "lost_detail", self.lost_detail, "Why it was lost, and what prevents that");
+    io(kFlag, "awaits_copy", self.awaits_copy,
+       "Present if it was restarted after a loss, and its consumer has no new copy yet");
   }
 };
 

@@ -1,11 +1,13 @@
 #include "server/history_metrics.h"
 
+#include <functional>
+
 namespace multiraft::server {
 
 void add_history(const node::KvNodeStats& kv, const service::Health& health, Families& f) {
   const auto each_feed = [&](const char* name, const char* help, auto field) {
     for (const service::FeedHealth& feed : health.feeds) {
-      f.gauges(name, help, "feed", {{feed.name, feed.*field}});
+      f.gauges(name, help, "feed", {{feed.name, std::invoke(field, feed)}});
     }
   };
   each_feed("multiraft_feed_history_bytes",
@@ -13,8 +15,9 @@ void add_history(const node::KvNodeStats& kv, const service::Health& health, Fam
             &service::FeedHealth::history_bytes);
   each_feed("multiraft_feed_lag_seconds", "Age of the oldest unacknowledged change of a feed",
             &service::FeedHealth::lag_seconds);
-  each_feed("multiraft_feed_lost", "1 if a feed has lost changes and has not been restarted",
-            &service::FeedHealth::is_lost);
+  each_feed("multiraft_feed_lost",
+            "1 if a feed has lost changes and its consumer has no new copy yet",
+            &service::FeedHealth::has_open_loss);
   f.gauge("multiraft_history_bytes",
           "Saved rows that snapshots and feeds hold in the replicas of this node",
           kv.pins.saved_bytes);

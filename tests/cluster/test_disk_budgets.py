@@ -80,6 +80,27 @@ def test_AbsentNode_CostsNeitherAFeedNorWrites(new_cluster: NewCluster) -> None:
             put(small, key, b"needs the node that was absent")
 
 
+def test_ShortDisk_IsReportedWithItsFeeds_BeforeOneIsDropped(new_cluster: NewCluster) -> None:
+    cluster = new_cluster(flags=[*STEADY, "-workers=1"])
+    with last_has_a_small_disk(cluster, 1) as node:
+        start_feed(node, "orders")
+        assert "disk_short" not in problems(node)
+        ballast = leave_free(node, 215)
+        eventually(lambda: problems(node).get("disk_short", "").endswith(": orders"), "a notice")
+        assert get_json(node, "/v1/health")["status"] == "ok"
+        for _ in range(13):
+            put(node, "orders", os.urandom(MIB))  # A short disk has room for 10 MiB.
+        eventually(lambda: node.request("GET", "/v1/health").json()["status"] == "degraded",
+                   "health warns")
+        assert list(problems(node)) == ["disk_short"] and dropped(cluster, "space") == 0
+        leave_free(node, 120, "more")
+        wait_lost(node, "orders")
+        ballast.unlink()
+        (node.state_dir / "more").unlink()
+        start_feed(node, "other")
+        eventually(lambda: "disk_short" not in problems(node), "the warning ends")
+
+
 @pytest.mark.parametrize("nodes", [pytest.param(1, id="leader"), pytest.param(3, id="follower")])
 def test_DeletionOnAFullDisk_DropsPinsFirst_ButOnlyIfItMust(
     new_cluster: NewCluster, nodes: int

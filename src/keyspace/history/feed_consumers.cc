@@ -8,6 +8,7 @@
 
 #include "base/coverage.h"
 #include "keyspace/history/feed_lookup.h"
+#include "keyspace/history/feed_restarts.h"
 #include "keyspace/history/feeds.h"
 #include "service/authorization.h"
 
@@ -78,22 +79,10 @@ void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::Fee
                });
 }
 
-/// The registry on this node is up to date afterwards, because the caller's next request relies on
-/// it.
 void set_consumer(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
                   const FeedConsumer& wanted, Callback<void(ChangeReply)> done) {
-  service::Administration& administration = ranges.service.administration();
-  auto changed = [&administration, done = std::move(done)](ChangeReply reply) mutable {
-    // Every call of a consumer may be retried, so it need not know whether this was applied.
-    if (!reply.is_ok() && reply.error().code == StatusCode::kUnknownOutcome) {
-      return done({service::Error{StatusCode::kUnavailable, reply.error().detail}});
-    }
-    administration.list_feeds([reply = std::move(reply), done = std::move(done)](
-                                  const service::FeedList&) mutable { done(std::move(reply)); });
-  };
-  administration.change(Caller::unrestricted(caller.account),
-                        registry::SetFeedConsumer{feed.number, feed.consumer, wanted}, {},
-                        std::move(changed));
+  change_feed_record(ranges, caller, registry::SetFeedConsumer{feed.number, feed.consumer, wanted},
+                     std::move(done));
 }
 
 /// The ranges are pinned whatever the reports say, because those may not show a loss yet.
@@ -113,21 +102,12 @@ void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                          });
                    });
   };
-  pin_feed(ranges, caller, feed_span_of(feed.record), std::move(pinned));
-}
-
-/// Sets FeedHealth::is_lost from the ranges themselves. The reports show a loss only after a few
-/// seconds, and may still show one for as long after a restart.
-void check_pins(RangeCaller& ranges, const Caller& caller, FoundFeed feed,
-                Router::Done<FoundFeed> done) {
-  const FeedSpan span = feed_span_of(feed.record);
-  advance_feed(
-      ranges, service::authorized(caller), span, {{span.start, {}}},
-      [feed = std::move(feed), done = std::move(done)](const Routed<service::Done>& pins) mutable {
-        if (!pins.is_ok() && pins.error().reason != kCompacted) return done({{pins.error()}});
-        feed.health.is_lost = !pins.is_ok();
-        done({{std::move(feed)}});
-      });
+  note_restart(ranges, caller, feed, /*clears_owner=*/false,
+               [&ranges, caller, span = feed_span_of(feed.record),
+                pinned = std::move(pinned)](service::Refusal refused) mutable {
+                 if (refused) return pinned({{*refused}});
+                 pin_feed(ranges, caller, span, std::move(pinned));
+               });
 }
 
 /// Like look_up_feed(), but it reports a loss only if the ranges confirm it.
@@ -331,8 +311,17 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
                     done = std::move(done)](service::Refusal refused) mutable {
       if (refused) return done({{*refused}});
       auto advanced = [&ranges, allowed, feed, session,
-                       done = std::move(done)](Routed<service::Done> reply) mutable {
-        if (reply.is_ok() || reply.error().reason != kCompacted) return done(std::move(reply));
+                       done = std::move(done)](Routed<FeedAdvance> reply) mutable {
+        if (reply.is_ok()) {
+          if (!reply.value().is_complete) return done({{service::Done{}}});
+          return note_complete_copy(ranges, allowed, feed,
+                                    [done = std::move(done)](service::Refusal failed) mutable {
+                                      failed ? done({{*failed}}) : done({{service::Done{}}});
+                                    });
+        }
+        if (reply.error().reason != kCompacted) {
+          return done({{reply.error()}, std::move(reply.range)});
+        }
         confirm_loss(
             ranges, allowed, feed, session.number,
             [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });

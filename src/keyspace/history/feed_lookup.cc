@@ -74,6 +74,21 @@ void look_up_own_feed(RangeCaller& ranges, const Caller& caller, std::string nam
   look_up_feed(ranges, caller, std::move(name), auth::Role::kAdmin, std::move(done));
 }
 
+void change_feed_record(RangeCaller& ranges, const Caller& caller, service::Change change,
+                        Callback<void(ChangeReply)> done) {
+  service::Administration& administration = ranges.service.administration();
+  auto changed = [&administration, done = std::move(done)](ChangeReply reply) mutable {
+    // The caller need not know whether this was applied.
+    if (!reply.is_ok() && reply.error().code == StatusCode::kUnknownOutcome) {
+      return done({service::Error{StatusCode::kUnavailable, reply.error().detail}});
+    }
+    administration.list_feeds([reply = std::move(reply), done = std::move(done)](
+                                  const service::FeedList&) mutable { done(std::move(reply)); });
+  };
+  administration.change(Caller::unrestricted(caller.account), std::move(change), {},
+                        std::move(changed));
+}
+
 void record_pinning(RangeCaller& ranges, const Caller& caller, uint64_t number,
                     Callback<void(ChangeReply)> done) {
   ranges.service.administration().change(Caller::unrestricted(caller.account),

@@ -36,6 +36,10 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
 /// For the frequent calls of a consumer, which do not wait for the registry if they need not.
 void look_up_own_feed(RangeCaller& ranges, const Caller& caller, std::string name,
                       Router::Done<FoundFeed> done);
+/// For the calls of a consumer, which may all be retried. The registry on this node is up to date
+/// afterwards, because the caller's next request relies on it.
+void change_feed_record(RangeCaller& ranges, const Caller& caller, service::Change change,
+                        Callback<void(ChangeReply)> done);
 /// The node vouches for this itself, so the registry checks no user.
 void record_pinning(RangeCaller& ranges, const Caller& caller, uint64_t number,
                     Callback<void(ChangeReply)> done);

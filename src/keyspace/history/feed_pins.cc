@@ -48,7 +48,7 @@ void send_to_feed(RangeCaller& ranges, const Caller& caller, const kv::PinComman
 class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
  public:
   Acknowledgement(RangeCaller& ranges, const Caller& caller, FeedSpan feed, WatchPosition position,
-                  Router::Done<service::Done> done)
+                  Router::Done<FeedAdvance> done)
       : ranges_(ranges),
         caller_(caller),
         feed_(std::move(feed)),
@@ -73,10 +73,16 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
     const bool has_gap = first_gap(leaders, feed_.start, feed_.end).has_value();
     if (has_gap && ranges_.pause(retry_, [self = shared_from_this()] { self->survey(); })) return;
     std::vector<kv::PinCommand> commands;
+    advance_.is_complete =
+        std::ranges::none_of(position_, [](const auto& part) { return is_uncopied(part.second); });
     for (const service::RangeReport* range : leaders) {
+      const std::vector<kv::Pin> parts = parts_within(*range);
+      // A position from before a loss is below the pin that the restart has added.
+      advance_.is_complete &=
+          range->pinned_at &&
+          std::ranges::min(parts, {}, &kv::Pin::revision).revision >= range->pinned_at;
       // A new leader may not have applied the pin yet, so only the log may say that it is missing.
       if (range->pinned_at && !range->may_release) continue;
-      const std::vector<kv::Pin> parts = parts_within(*range);
       const auto action = parts.size() > 1 ? kv::PinCommand::Action::kAdvanceKeys
                                            : kv::PinCommand::Action::kAdvance;
       for (const kv::Pin& part : parts) {
@@ -113,7 +119,7 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
   void finish(Routed<kv::ResultCode> reply, bool has_gap) {
     if (!reply.is_ok()) return done_({{reply.error()}, std::move(reply.range)});
     if (reply.value() != kv::ResultCode::kApplied) return done_({{feed_is_lost()}});
-    if (!has_gap) return done_({{service::Done()}});
+    if (!has_gap) return done_({{advance_}});
     done_(
         {{service::Error{StatusCode::kUnavailable,
                          "a range of the feed has no leader that responds, so only the others have "
@@ -124,7 +130,8 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
   const Caller caller_;
   const FeedSpan feed_;
   const WatchPosition position_;
-  Router::Done<service::Done> done_;
+  Router::Done<FeedAdvance> done_;
+  FeedAdvance advance_;
   Retry retry_{kAcknowledgementPatienceNs};
 };
 
@@ -138,7 +145,7 @@ void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
 }
 
 void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
-                  WatchPosition position, Router::Done<service::Done> done) {
+                  WatchPosition position, Router::Done<FeedAdvance> done) {
   std::make_shared<Acknowledgement>(ranges, caller, feed, std::move(position), std::move(done))
       ->survey();
 }

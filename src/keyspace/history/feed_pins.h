@@ -21,10 +21,16 @@ struct FeedSpan {
 /// become compact.
 void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
               Router::Done<service::Done> done);
+
+struct FeedAdvance {
+  /// The position has all keys, and the feed has kept every change after it.
+  bool is_complete = false;
+};
+
 /// Moves the pins forward to the position, in the ranges that have saved rows to release. The first
 /// boundary of `position` must be the feed's start. kNotFound with kCompacted: the feed has lost a
 /// pin, or the position is ahead of a range.
 void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
-                  WatchPosition position, Router::Done<service::Done> done);
+                  WatchPosition position, Router::Done<FeedAdvance> done);
 
 }  // namespace multiraft::keyspace

@@ -6,6 +6,7 @@
 
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_pins.h"
+#include "keyspace/history/feed_restarts.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/range_caller.h"
 #include "service/administration.h"
@@ -22,8 +23,8 @@ FeedDefinition definition_of(const RangeCaller& ranges, const registry::FeedReco
 
 FeedStatus feed_status_of(const RangeCaller& ranges, const registry::FeedRecord& feed,
                           const service::FeedHealth& health) {
-  return {definition_of(ranges, feed), health.is_lost,           health.history_bytes,
-          health.lag_seconds,          feed.consumer.owner != 0, health.loss};
+  return {definition_of(ranges, feed), health.is_lost, health.history_bytes,  health.lag_seconds,
+          feed.consumer.owner != 0,    health.loss,    feed.open_restart != 0};
 }
 
 service::Error compact_feed_conflict(const std::string& name) {
@@ -56,8 +57,8 @@ service::Error unfinished_feed_error(service::Error cause) {
   return cause;
 }
 
-void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
-                 Router::Done<FeedStatus> done) {
+void pin_created_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
+                      Router::Done<FeedStatus> done) {
   FeedStatus status = feed_status_of(ranges, feed.record, feed.health);
   status.is_lost = false;
   pin_feed(ranges, caller, feed_span_of(feed.record),
@@ -71,6 +72,20 @@ void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& fee
                               done({{unfinished_feed_error(reply.error())}});
                             });
            });
+}
+
+/// If this restarts a lost feed, its consumer must be able to open it without a position.
+void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
+                 Router::Done<FeedStatus> done) {
+  note_restart(
+      ranges, caller, feed, /*clears_owner=*/true,
+      [&ranges, caller, found = feed, done = std::move(done)](service::Refusal refused) mutable {
+        if (refused) return done({{unfinished_feed_error(*refused)}});
+        const auto known = ranges.service.administration().known_feeds();
+        const registry::FeedRecord* const now = registry::find_feed(*known, found.record.name);
+        if (now != nullptr && now->number == found.record.number) found.record = *now;
+        pin_created_feed(ranges, caller, found, std::move(done));
+      });
 }
 
 }  // namespace

@@ -45,6 +45,7 @@ struct FeedStatus {
   uint64_t lag_seconds = 0;    ///< The age of its oldest change that is not acknowledged.
   bool has_consumer = false;
   nodes::FeedLoss loss = nodes::FeedLoss::kUnknown;
+  bool awaits_copy = false;  ///< See registry::FeedRecord::open_restart.
 };
 
 /// Why a feed was lost, and what prevents that next time.

@@ -31,6 +31,7 @@ responses::Feed feed_response(const keyspace::FeedStatus& feed) {
                       .lag_seconds = feed.lag_seconds,
                       .compact = definition.compact};
   if (definition.compact) out.has_consumer = feed.has_consumer;
+  if (feed.awaits_copy) out.awaits_copy = true;
   if (feed.is_lost) {
     constexpr std::string_view kReasons[] = {"unknown", "history_limit", "disk_space",
                                              "large_write"};

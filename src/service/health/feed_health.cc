@@ -1,8 +1,11 @@
 #include "service/health/feed_health.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
+#include <string>
 
+#include "base/limits.h"
 #include "service/health/names.h"
 
 namespace multiraft::service {
@@ -16,6 +19,7 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
   for (const registry::FeedRecord& record : records) {
     index_of[record.number] = feeds.size();
     feeds.push_back({.name = record.name, .is_unfinished = record.pinnings == 0});
+    feeds.back().awaits_copy = record.open_restart != 0;
     feeds.back().is_for_backup =
         record.name.starts_with("backup-") &&
         std::ranges::count(*view.backups(), record.name, &registry::BackupRecord::name) > 0;
@@ -44,6 +48,7 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
 
 void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem>& problems) {
   NameList lost;
+  NameList uncopied;
   NameList unfinished;
   NameList lagging;
   NameList lost_backups;
@@ -51,7 +56,10 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
   for (const FeedHealth& feed : feeds) {
     if (feed.is_lost) {
       (feed.is_for_backup ? lost_backups : feed.is_unfinished ? unfinished : lost).add(feed.name);
-    } else if (feed.is_lagging) {
+    } else if (feed.awaits_copy) {
+      (feed.is_for_backup ? lost_backups : uncopied).add(feed.name);
+    }
+    if (feed.is_lagging && !feed.is_lost) {
       (feed.is_for_backup ? lagging_backups : lagging)
           .add(feed.name, " (" + std::to_string(feed.lag_seconds) + " s behind)");
     }
@@ -62,6 +70,12 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
                "copy. `multiraftctl feed show` names the cause. If a feed is no longer "
                "needed, delete it",
                "multiraftctl feed delete " + lost.first()});
+  add_problem(
+      problems, uncopied,
+      {"feed_lost", "feeds that have lost changes, and whose consumers have no new copy yet",
+       "Start each consumer again without its position, and wait until it has acknowledged "
+       "its first checkpoint. If a feed is no longer needed, delete it",
+       "multiraftctl feed delete " + uncopied.first()});
   add_problem(problems, unfinished,
               {"feed_lost", "feeds whose creation was interrupted",
                "Run the same multiraftctl feed create command again, or delete the feed",
@@ -86,6 +100,49 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
                "Start or repair `multiraftctl backup follow` before it needs a new base, or raise "
                "-history_max_mb. To see the newest restore points",
                "multiraftctl backup status"});
+}
+
+void add_short_disks(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                     const std::vector<FeedHealth>& feeds, std::vector<Problem>& problems) {
+  std::map<NodeId, uint64_t> room_bytes;
+  std::map<NodeId, uint64_t> saved_bytes;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    const auto entry = reports.find(node.id);
+    if (!entry) continue;
+    const nodes::HistoryReport& history = entry->report.history;
+    // A disk that is low has a problem of its own.
+    if (history.short_bytes_max != 0 && !entry->report.disk_low) {
+      room_bytes[node.id] = history.short_bytes_max;
+    }
+    for (const auto& share : history.shares) saved_bytes[share.node] += share.bytes;
+  }
+  NameList short_nodes;
+  bool is_urgent = false;
+  for (const auto& [node, room] : room_bytes) {
+    const bool is_filled = saved_bytes[node] > room / 2;
+    if (!is_filled && std::ranges::all_of(feeds, &FeedHealth::is_lost)) continue;
+    is_urgent |= is_filled;
+    short_nodes.add("node " + to_string(node),
+                    " (" + std::to_string(saved_bytes[node] / limits::kMiB) + " of " +
+                        std::to_string(room / limits::kMiB) + " MiB used)");
+  }
+  if (short_nodes.count() == 0) return;
+  // The list may be shortened, so it begins with the feeds that are most at risk.
+  std::vector<FeedHealth> by_size = feeds;
+  std::ranges::stable_sort(by_size, std::greater<>(), &FeedHealth::history_bytes);
+  NameList names;
+  for (const FeedHealth& feed : by_size) {
+    if (!feed.is_lost) names.add(feed.name);
+  }
+  problems.push_back(
+      {"disk_short",
+       "disk space is short, or soon will be, which leaves little room for saved values on " +
+           short_nodes.text() + ". Beyond that room, the cluster drops snapshots" +
+           (names.count() > 0 ? " and these feeds: " + names.text() : ""),
+       "Free or enlarge the disks, keep the consumers running, and release snapshots that are no "
+       "longer needed. To see what takes the space",
+       names.count() > 0 ? "multiraftctl feed list" : "multiraftctl snapshot list",
+       /*is_outage=*/false, /*is_notice=*/!is_urgent});
 }
 
 }  // namespace multiraft::service

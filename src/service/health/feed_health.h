@@ -16,4 +16,8 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
 
 void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem>& problems);
 
+/// Warns of the nodes that are about to lose most of their room for snapshots and feeds.
+void add_short_disks(const registry::RegistryView& view, const nodes::ReportTable& reports,
+                     const std::vector<FeedHealth>& feeds, std::vector<Problem>& problems);
+
 }  // namespace multiraft::service

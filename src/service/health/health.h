@@ -38,6 +38,9 @@ struct FeedHealth {
   bool is_unfinished = false;  ///< Its creation has not pinned all ranges.
   nodes::FeedLoss loss = nodes::FeedLoss::kUnknown;
   bool is_for_backup = false;  ///< `backup follow` is its consumer.
+  bool awaits_copy = false;    ///< See registry::FeedRecord::open_restart.
+
+  bool has_open_loss() const { return is_lost || awaits_copy; }
 };
 
 /// Each has a problem code, which backup_health.h gives.

@@ -112,6 +112,7 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   add_cut_problems(*facts.view, facts.reports, health.problems);
   health.feeds = assess_feeds(*facts.view, facts.reports);
   add_feed_problems(health.feeds, health.problems);
+  add_short_disks(*facts.view, facts.reports, health.feeds, health.problems);
   health.backups = assess_backups(*facts.view->backups(), facts.unix_ms);
   add_backup_problems(health.backups, health.problems);
   std::ranges::stable_sort(health.problems, {}, [](const Problem& p) { return p.code.rank(); });

@@ -128,6 +128,30 @@ TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
   EXPECT_THAT(reasons(), IsEmpty());
 }
 
+TEST_F(HealthTest, RestartedFeed_IsReportedUntilItsConsumerHasACopy) {
+  apply_(registry::PutFeed{"billing"});
+  const uint64_t number = apply_.view().feeds()->at(0).number;
+  apply_(registry::NoteFeedRestart{number});
+  apply_(registry::FeedPinned{number});
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("no new copy yet: billing")));
+  apply_(registry::NoteFeedRestart{number, apply_.view().feeds()->at(0).open_restart});
+  EXPECT_THAT(reasons(), IsEmpty());
+}
+
+TEST_F(HealthTest, ShortDisk_NamesTheFeeds_AndDegradesOnceTheyFillHalfOfItsRoom) {
+  said_[2].history.short_bytes_max = 64 << 20;
+  EXPECT_THAT(reasons(), IsEmpty()) << "nothing can be dropped";
+  apply_(registry::PutFeed{"audit"});
+  apply_(registry::PutFeed{"billing"});
+  said_[1].history.shares = {{NodeId(2), 20 << 20}, {NodeId(3), 90 << 20}};
+  EXPECT_TRUE(assess().problems.at(0).is_notice);
+  said_[3].history.shares = {{NodeId(2), 20 << 20}};
+  said_[3].history.feeds = {{apply_.view().feeds()->at(1).number, 20 << 20}};
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node 2 (40 of 64 MiB used)")));
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("these feeds: billing")));
+}
+
 TEST_F(HealthTest, LostFeedOfABackup_HasItsCause_AndAdviceAboutTheBackup) {
   apply_(registry::PutFeed{"backup-main"});
   apply_(registry::ReportBackup{"backup-main"});

@@ -1,0 +1,86 @@
+"""A loss is reported until the feed's consumer has a new copy, whoever else reads the feed."""
+
+import os
+import pathlib
+from collections.abc import Iterator
+
+import pytest
+from contents import get_json
+from harness import STEADY, Node, eventually
+from history import Snapshot, acknowledge
+from lockers import launcher
+from test_backup import ctl
+from test_cli_consumers import await_consumer, catch_up, fill
+from test_cli_feeds import NewCluster, Start, await_position, kill, lines_until
+from test_feed_limits import problems, put, wait_lost
+
+
+@pytest.fixture(scope="module")
+def node(new_shared_cluster: NewCluster) -> Node:
+    started: Node = new_shared_cluster(flags=[*STEADY, "-history_max_mb=1"]).add(1).start()
+    started.wait_ready()
+    return started
+
+
+@pytest.fixture
+def start() -> Iterator[Start]:
+    yield from launcher()
+
+
+def lose(node: Node, name: str) -> None:
+    for _ in range(5):
+        put(node, f"{name}/large", os.urandom(400_000))
+    wait_lost(node, name)
+    assert node.ask("DELETE", f"/v1/kv/{name}/large").status == 204
+
+
+def is_alarmed(node: Node, name: str) -> bool:
+    is_named = name in problems(node).get("feed_lost", "")
+    assert node.metric(f'multiraft_feed_lost{{feed="{name}"}}') == is_named
+    return is_named
+
+
+def test_Looks_KeepTheAlarm_AndSoDoesAnOldPosition(node: Node) -> None:
+    path = "/v1/feeds/looked"
+    ctl(node, "feed", "create", "looked", "looked/")
+    with Snapshot(node, prefix="looked/") as before:
+        lose_after = before.position
+    lose(node, "looked")
+    assert "only its consumer" in ctl(node, "feed", "read", "looked", status=4)
+    assert node.ask("POST", f"{path}/read", {}).status == 410
+    assert get_json(node, path)["state"] == "lost"
+
+    # The libraries send one of these when they begin without a position.
+    assert node.ask("POST", f"{path}/restart").status == 204
+    assert node.ask("POST", f"{path}/open", {}).status == 200
+    assert acknowledge(node, "looked", lose_after).status == 204
+    assert get_json(node, path)["awaits_copy"] and is_alarmed(node, "looked")
+
+    with Snapshot(node, prefix="looked/") as after:
+        assert acknowledge(node, "looked", after.position).status == 204
+    assert "awaits_copy" not in get_json(node, path) and not is_alarmed(node, "looked")
+
+
+def test_RepeatedCreation_AndHalfACopy_KeepTheAlarm(
+        node: Node, start: Start, tmp_path: pathlib.Path) -> None:
+    file = tmp_path / "position"
+    words = ("feed", "read", "billing", "--position-file", file)
+    fill(node, "billing/", 4000, "v" * 1000)
+    ctl(node, "feed", "create", "billing", "billing/")
+    reader = start([node], *words)
+    catch_up(reader, file)
+    await_consumer(node, "billing")
+    kill(reader)
+    lose(node, "billing")
+    ctl(node, "feed", "create", "billing", "billing/")
+    assert is_alarmed(node, "billing")
+
+    # Like a library after `Compacted`, it has nothing to prove that it is the consumer.
+    for each in tmp_path.glob("position*"):
+        each.unlink()
+    reader = start([node], *words)
+    lines_until(reader, "put")
+    await_consumer(node, "billing")
+    assert is_alarmed(node, "billing")
+    await_position(file, lines_until(reader, "checkpoint")[-1][2])
+    eventually(lambda: "feed_lost" not in problems(node), "the new copy ends the alarm")
