@@ -53,6 +53,7 @@ struct RequestState final : http::HandlerState {
     bool keys_only = false;
     bool count_only = false;
     size_t prefix_bytes = 0;
+    bool marks_token = false;  ///< The next page must be read from a snapshot too.
   };
   Scan scan;
   Forwarding forwarding = Forwarding::kNone;

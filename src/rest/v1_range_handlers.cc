@@ -14,6 +14,8 @@ namespace {
 
 constexpr uint64_t kPageDefault = 100;
 constexpr uint64_t kPageMax = 10'000;
+/// Ends the page tokens of a snapshot. Base64 has no dot.
+constexpr std::string_view kSnapshotTokenMark = ".s";
 /// A parsed operation of a batch, with its copies and its result.
 constexpr size_t kBatchItemBytes = 384;
 
@@ -39,7 +41,15 @@ std::string take_scan(const api::Query& parameters,
   if (const std::string* token = parameters.find("page_token")) {
     // The result would lack the keys of earlier pages.
     if (query.count_only) return "\"count_only\" counts the whole range: leave out \"page_token\"";
-    wrong = take_page_token(*token, range, query.reverse);
+    std::string_view border = *token;
+    if (border.ends_with(kSnapshotTokenMark)) {
+      if (!snapshot) {
+        return "this \"page_token\" continues the scan of a snapshot, and would otherwise read "
+               "current values: send the parameter \"snapshot\" with each page";
+      }
+      border.remove_suffix(kSnapshotTokenMark.size());
+    }
+    wrong = take_page_token(border, range, query.reverse);
   }
   query.start = std::move(range.start);
   query.end = std::move(range.end);
@@ -57,8 +67,9 @@ void on_page(http::Exchange& exchange, const service::ScanAnswer& answer) {
     response.text = "{\"count\":" + std::to_string(page.count) + "}\n";
     return;
   }
-  const std::string token =
+  std::string token =
       page.next ? page_token(*page.next, scan.reverse, scan.prefix_bytes) : std::string();
+  if (page.next && scan.marks_token) token += kSnapshotTokenMark;
   fill_charged_json(exchange,
                     [&](TextWriter& out) { write_page(out, page, scan.keys_only, token); });
 }
@@ -137,6 +148,7 @@ void v1_keys(Call& call) {
     std::optional<std::string> prefix;
     (void)call.query.take_bytes("prefix", prefix);  // take_scan() has checked it.
     state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
+    state.scan.marks_token = snapshot && call.context.router.snapshots().marks_page_tokens();
     if (!call.path.has_group) return scan_keyspace(call, std::move(query), options, snapshot);
     return call.context.router.groups().scan(call.caller, call.path.group, std::move(query),
                                              options,

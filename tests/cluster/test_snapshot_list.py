@@ -37,6 +37,9 @@ def test_Snapshot_IsListedOnceAndOpenedOnAnyNode_ThroughSplitsAndMerges(new_clus
     assert get_json(cluster[4], snapshot.path) == snapshot.fields
     for key in "k/a", "k/z":
         assert node.ask("PUT", f"/v1/kv/{key}", b"new").status == 204
+    token = get_json(node, f"/v1/kv?snapshot={snapshot.id}&limit=1")["next_page_token"]
+    assert node.ask("GET", f"/v1/kv?page_token={token}").status == 400
+    assert get_json(cluster[4], f"/v1/kv?snapshot={snapshot.id}&page_token={token}")
     split(node, "k/c")
     merge(node, "k/p")
     for each in cluster:

@@ -265,6 +265,10 @@ void Snapshots::read(const Caller& caller, const SnapshotId& id, std::string key
               });
 }
 
+bool Snapshots::marks_page_tokens() const {
+  return has_feature(ranges_.peers.cluster_version(), Feature::kFeedProgress);
+}
+
 void Snapshots::scan(const Caller& caller, const SnapshotId& id, service::ScanQuery query,
                      Router::Done<service::ScanAnswer> done) {
   const bool is_inside =

@@ -88,6 +88,8 @@ class Snapshots {
             Router::Done<service::ReadAnswer> done);
   void scan(const Caller& caller, const SnapshotId& id, service::ScanQuery query,
             Router::Done<service::ScanAnswer> done);
+  /// True once all nodes accept a page token that says that it belongs to a snapshot.
+  bool marks_page_tokens() const;
 
  private:
   /// An owner, whether it is a backup, and the start and end of a span.
