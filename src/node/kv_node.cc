@@ -306,6 +306,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   context_.registry_silence_ns = [this] { return node_.gossip().registry_silence_ns(); };
   context_.collect_reports = std::bind_front(&Node::collect_reports, &node_);
   context_.security_problems = process.security_problems;
+  context_.expect_backup_ns = process.expect_backup_ns;
   context_.has_wrong_state = [this](GroupId group) {
     return has_wrong_state(*node_.controller().view(), group, options_.id);
   };

@@ -53,6 +53,7 @@ struct ProcessFacts {
   std::function<service::LeaderGauge()> leaders = [] { return service::LeaderGauge(); };
   /// Problems with certificates and other security files, for health. May be empty.
   std::function<std::vector<std::string>()> security_problems = {};
+  int64_t expect_backup_ns = 0;  ///< See service::NodeServiceContext.
   std::function<std::string(const host::HostStats&)> render_metrics = [](const host::HostStats&) {
     return std::string();
   };

@@ -51,6 +51,10 @@ ABSL_FLAG(
     "Use it once; the old cluster then rejects this node (docs/operate/disaster-recovery.md)");
 ABSL_FLAG(std::string, restore, "",
           "create a new cluster in an empty state directory, and restore this backup into it");
+ABSL_FLAG(std::string, restore_users, "",
+          "yes or no: whether the credentials in the backup of -restore work in the new cluster");
+ABSL_FLAG(uint32_t, expect_backup_s, 3'600,
+          "after running this long, report a cluster without a backup; 0: it needs none");
 ABSL_FLAG(uint64_t, restored_at, 0,
           "after the state directories were replaced by copies: the current time in seconds since "
           "1970, the same on all nodes. It begins an epoch and raises all revisions once, so that "
@@ -289,6 +293,11 @@ Status read_known_nodes(ServerOptions& o) {
   o.force_new_registry = absl::GetFlag(FLAGS_force_new_registry);
   o.force_new_cluster = absl::GetFlag(FLAGS_force_new_cluster);
   o.restore = absl::GetFlag(FLAGS_restore);
+  if (const std::string users = absl::GetFlag(FLAGS_restore_users); !users.empty()) {
+    if (users != "yes" && users != "no") return usage("-restore_users must be yes or no");
+    o.restore_users = users == "yes";
+  }
+  o.expect_backup_s = absl::GetFlag(FLAGS_expect_backup_s);
   o.restored_at_s = absl::GetFlag(FLAGS_restored_at);
   o.bootstrap = absl::GetFlag(FLAGS_bootstrap);
   if (o.bootstrap && !o.join.empty()) return usage("-bootstrap and -join cannot be combined");

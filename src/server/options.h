@@ -31,7 +31,9 @@ struct ServerOptions {
   std::string replace_disk;
   bool force_new_registry = false;
   bool force_new_cluster = false;
-  std::string restore;         ///< Directory of a backup; empty: none.
+  std::string restore;  ///< Directory of a backup; empty: none.
+  std::optional<bool> restore_users;
+  uint32_t expect_backup_s = 0;
   uint64_t restored_at_s = 0;  ///< When the state directory was replaced by a copy; 0: it was not.
   bool bootstrap = false;
   GroupId initial_group{1};

@@ -14,6 +14,12 @@ namespace {
 /// The node stops within seconds, whatever it is doing. A longer step is called again.
 constexpr int64_t kCallMs = 3'000;
 
+constexpr backup::UserFlags kUserFlags{"-restore_users=yes", "-restore_users=no"};
+
+backup::RestorePermissions permissions_of(std::optional<bool> adds_users) {
+  return {.adds_users = adds_users == true, .omits_users = adds_users == false};
+}
+
 std::string marker_of(const std::string& state_dir) { return state_dir + "/restoring"; }
 std::string finished_marker_of(const std::string& state_dir) { return state_dir + "/restored"; }
 
@@ -31,7 +37,7 @@ std::unique_ptr<storage::Storage> open_files(env::Environment& env, const std::s
 }  // namespace
 
 Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
-                         const std::string& directory,
+                         const std::string& directory, std::optional<bool> adds_users,
                          const std::function<void(const std::string&)>& on_progress) {
   const auto has_state = env.file_system().exists(state_dir + "/node");
   if (!has_state) return has_state.status();
@@ -47,6 +53,12 @@ Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
   if (!source) return {StatusCode::kConflict, "-restore: " + source.status().message()};
   const auto summaries = backup::check_source(env, **source, on_progress);
   if (!summaries) return {StatusCode::kConflict, "-restore: " + summaries.status().message()};
+  const auto former = (*source)->read_registry();
+  if (!former) return {StatusCode::kConflict, "-restore: " + former.status().message()};
+  const Status chosen =
+      backup::check_user_choice(backup::count_credentials(backup::access_of(*former)),
+                                permissions_of(adds_users), kUserFlags);
+  if (!chosen) return {StatusCode::kConflict, "-restore: " + chosen.message()};
   const auto is_whole = [](const backup::StateSummary& file) {
     const auto& store = file.header.store;
     return !store || (!store->restoring && store->settings.port != 0);
@@ -104,6 +116,8 @@ void RestoreJob::run() {
   restore.goes_on = true;
   restore.is_target_new = true;
   restore.is_checked = true;
+  restore.permissions = permissions_of(options_.adds_users);
+  restore.user_flags = kUserFlags;
   restore.progress = options_.on_progress;
   restore.warn = options_.on_warning;
   restore.accepts_abandoned = true;

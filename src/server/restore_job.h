@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "env/env.h"
@@ -21,8 +22,9 @@ class RestoreJob {
  public:
   struct Options {
     std::string state_dir;
-    env::Address endpoint;  ///< Of this node's API.
-    std::string token;      ///< The admin's; or empty.
+    env::Address endpoint;           ///< Of this node's API.
+    std::string token;               ///< The admin's; or empty.
+    std::optional<bool> adds_users;  ///< -restore_users
     std::function<void(const std::string&)> on_progress;
     std::function<void(const std::string&)> on_warning;
     /// The cluster has recorded the restore. Not called if nothing is left to do.
@@ -32,9 +34,10 @@ class RestoreJob {
   };
 
   /// Before the state directory is opened, so that a refusal leaves it empty. Reads all of the
-  /// backup if the node is new. kConflict if it is missing, damaged or partial.
+  /// backup if the node is new. kConflict if it is missing, damaged or partial, or if it has
+  /// credentials and `adds_users` is empty.
   static Status check(env::Environment& env, const std::string& state_dir,
-                      const std::string& directory,
+                      const std::string& directory, std::optional<bool> adds_users,
                       const std::function<void(const std::string&)>& on_progress);
   /// At every start, before the cluster is made; `directory` is empty without -restore. A flag that
   /// has done its work is ignored for as long as it stays. Otherwise kConflict if the state

@@ -195,6 +195,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.process.events = &event_history();
   options.process.leaders = [this] { return watch_->leaders(); };
   options.process.security_problems = [this] { return security_->problems(); };
+  options.process.expect_backup_ns = options_.expect_backup_s * env::kSecond;
   options.process.render_metrics = [this](const host::HostStats& stats) { return metrics(stats); };
   return options;
 }
@@ -210,7 +211,7 @@ Status ServerImpl::open_state() {
   }
   if (!options_.restore.empty()) {
     MR_RETURN_IF_ERROR(RestoreJob::check(env_, options_.state_dir, options_.restore,
-                                         RestoreProgress(env_.clock())));
+                                         options_.restore_users, RestoreProgress(env_.clock())));
   }
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {
     return Status(StatusCode::kConflict, status.message());
@@ -281,6 +282,7 @@ Status ServerImpl::prepare_restore() {
   job.state_dir = options_.state_dir;
   job.endpoint = options_.api;
   job.token = security_->admin_token();
+  job.adds_users = options_.restore_users;
   job.on_progress = RestoreProgress(env_.clock());
   // The keys are closed from the start. Later the record in the registry keeps them closed.
   kv_node_.set_expects_restore(true);

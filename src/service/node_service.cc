@@ -68,6 +68,7 @@ HealthFacts NodeServiceContext::health_facts() const {
                     list_known_nodes(*view, host->transport().nodes(), node, now)};
   facts.registry_has_leader = registry_silence_ns() == 0;
   facts.unix_ms = static_cast<uint64_t>(clock->wall_ns() / env::kMillisecond);
+  facts.expects_backup = expect_backup_ns > 0 && now - started >= expect_backup_ns;
   facts.version_wait = controller->serving_gate().wait();
   facts.placement_problems = controller->placement_stats().problems;
   if (security_problems) facts.security_problems = security_problems();

@@ -57,6 +57,8 @@ struct NodeServiceContext {
   nodes::ReportCollector collect_reports;
   /// May be empty. Any thread.
   std::function<std::vector<std::string>()> security_problems;
+  /// So long after `started`, health reports a cluster without a backup. 0: never.
+  int64_t expect_backup_ns = 0;
   mutable HealthMonitor health;
   /// Whether the replica here is known to differ from the majority. Any thread.
   std::function<bool(GroupId)> has_wrong_state = [](GroupId) { return false; };
