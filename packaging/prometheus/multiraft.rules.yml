@@ -322,13 +322,13 @@ groups:
           description: 'Check the clocks of the nodes; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupMissing
         expr: >-
-          min without (instance, pod) (multiraft_backup_problem{code="backup_missing"}) == 1
+          max without (instance, pod) (multiraft_health_problem{code="backup_missing"}) == 1
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: 'The cluster has had no backup since it was restored'
-          description: 'Start a backup, or run multiraftctl backup forget {{ $labels.name }}; see docs/operate/health.md, "Backups"'
+          summary: 'The cluster has no backup'
+          description: 'Start a backup, or run multiraftctl health to see how to do without one; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupOverdue
         expr: >-
           min without (instance, pod) (multiraft_backup_problem{code="backup_overdue"}) == 1

@@ -53,6 +53,21 @@ def test_EachProblem_HasAMetricAndAnAlert_ButBlocksNoMaintenance(node: Any, code
     ctl(node, "health", "--exit-when-healthy")
 
 
+def test_ClusterWithoutAnyBackup_HasANotice_UnlessItNeedsNone(
+        new_cluster: Any, tmp_path: Any) -> None:
+    exempt, node = (new_cluster(flags=[*STEADY, f"-expect_backup_s={seconds}"]).start(1)[1]
+                    for seconds in (0, 1))
+    ctl(node, "put", "k", "v")
+    eventually(lambda: severities(node) == {"backup_missing": "notice"}, "only the notice")
+    assert "-expect_backup_s=0" in ctl(node, "health", "--exit-when-healthy")
+    series = 'multiraft_health_problem{code="backup_missing"}'
+    assert f"{series} 1" in node.request("GET", "/metrics").text()
+    assert series in (ROOT / "packaging/prometheus/multiraft.rules.yml").read_text()
+    assert "backup_missing" not in severities(exempt)
+    ctl(node, "backup", "save", tmp_path / "saved")
+    eventually(lambda: not severities(node), "the notice has ended")
+
+
 def test_Status_ShowsTheNewestGaps(node: Any) -> None:
     gaps = [{"from": ago(100 * n + 50), "until": ago(100 * n)} for n in (5, 4, 3, 2, 1)]
     checks = {"gaps": gaps, "gap_count": 40}

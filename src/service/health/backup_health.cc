@@ -174,7 +174,7 @@ Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
     case BackupFault::kMissing:
       return {code, "this cluster has had no backup since it was restored",
               "Start multiraftctl backup follow with a new location, or run multiraftctl backup "
-              "save. If this cluster needs no backup",
+              "save. If this cluster needs no backup, give its nodes -expect_backup_s=0, and run",
               "multiraftctl backup forget " + name};
     case BackupFault::kUnreachable:
       return {code, "backups whose agent has never been able to use its location",
@@ -279,6 +279,16 @@ std::vector<BackupHealth> describe_backups(const registry::RegistryView& view, u
     backup.access_digest = access_digest;
   }
   return backups;
+}
+
+Problem no_backup_problem() {
+  return {.code = code_of(BackupFault::kMissing),
+          .summary = "this cluster has no backup",
+          .advice =
+              "If it needs none, give its nodes -expect_backup_s=0. Otherwise schedule "
+              "multiraftctl backup save, or start a continuous backup",
+          .command = "multiraftctl backup follow LOCATION",
+          .is_notice = true};
 }
 
 void add_backup_problems(const std::vector<BackupHealth>& backups, std::vector<Problem>& problems) {

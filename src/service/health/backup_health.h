@@ -23,6 +23,8 @@ ProblemCode code_of(BackupFault fault);
 std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, uint64_t now_ms);
 /// The same for a response, with what an agent needs to know about the cluster.
 std::vector<BackupHealth> describe_backups(const registry::RegistryView& view, uint64_t now_ms);
+/// The notice for a cluster without any record.
+Problem no_backup_problem();
 void add_backup_problems(const std::vector<BackupHealth>& backups, std::vector<Problem>& problems);
 
 }  // namespace multiraft::service

@@ -115,6 +115,9 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   add_short_disks(*facts.view, facts.reports, health.feeds, health.problems);
   health.backups = assess_backups(*facts.view->backups(), facts.unix_ms);
   add_backup_problems(health.backups, health.problems);
+  if (facts.expects_backup && health.backups.empty() && !facts.view->empty()) {
+    health.problems.push_back(no_backup_problem());
+  }
   std::ranges::stable_sort(health.problems, {}, [](const Problem& p) { return p.code.rank(); });
   return health;
 }

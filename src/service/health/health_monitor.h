@@ -27,6 +27,7 @@ struct HealthFacts {
   std::vector<std::string> security_problems = {};   ///< Of this node.
   uint64_t unix_ms = 0;
   std::optional<cluster::VersionWait> version_wait = {};
+  bool expects_backup = false;  ///< The node has run for so long that there should be one.
 
   /// The result refers to this object.
   cluster::ReplicationView replication() const;
