@@ -53,6 +53,7 @@ backup:
   every: 5s
   baseEvery: 24h
   # How far back you can restore. Empty means the period last used for this location, or 7d.
+  # Less than a day needs --allow-short-keep in extraArgs.
   keep: ""
   # The version of the agents, if it differs from image.tag, as during a downgrade of the nodes.
   imageTag: ""
@@ -89,6 +90,9 @@ restore:
   location: ""
   # A time such as "2030-01-31T12:00:00Z". Empty means the newest restore point.
   at: ""
+  # Required with a location. "add" lets the credentials in the backup work in this cluster, which
+  # then replaces the saved one. "omit" leaves them out, as for a test copy.
+  users: ""
   # The Secret with the file `admin.token` of the new cluster.
   adminSecret: multiraft-security-admin
   # Further options of `multiraftctl backup restore`, such as --parallel=16.

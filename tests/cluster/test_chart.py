@@ -158,6 +158,7 @@ def test_NewAlert_IsPackagedWithTheChart_AndAnotherCanBeLeftOut(checkout):
     ("settings.labels=zone=a", "remove the label `zone`"),
     ("backup.location=/backups", "s3://BUCKET/PREFIX"),
     ("backup.s3.region=eu-west-1", "also set backup.location"),
+    ("backup.keep=6m", "backup.keep is less than a day"),
     ("backup.keep=7", "backup.keep must be a duration with a unit"),
     ("backup.every=1h1s", "between 100ms and 1h"),
     ("backup.every=99ms", "between 100ms and 1h"),

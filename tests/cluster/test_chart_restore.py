@@ -24,7 +24,8 @@ def jobs_in(objects):
 
 def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
     assert not jobs_in(render({"backup": {"location": LOCATION}}))
-    values = {"restore": {"location": LOCATION}, "backup": {"s3": {"roleArn": "arn:role"}}}
+    values = {"restore": {"location": LOCATION, "users": "omit"},
+              "backup": {"s3": {"roleArn": "arn:role"}}}
     objects = render(values)
     ((name, job),) = jobs_in(objects).items()
     pod = pod_of(job)
@@ -33,6 +34,7 @@ def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
     assert {"name": "AWS_ROLE_ARN", "value": "arn:role"} in pod["containers"][0]["env"]
     (admin,) = (volume["secret"] for volume in pod["volumes"] if volume["name"] == "admin")
     assert [item["key"] for item in admin["items"]] == ["admin.token"]
+    assert "--no-users" in pod["containers"][0]["args"]
 
     values["restore"]["at"] = "2030-01-31T12:00:00Z"
     ((other_name, job),) = jobs_in(render(values)).items()
@@ -42,6 +44,7 @@ def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
 
 @pytest.mark.parametrize("setting, said", [
     ("restore.location=/backups", "s3://BUCKET/PREFIX"),
+    ("restore.location=s3://b/p", "set restore.users=add"),
     ("restore.at=2030-01-31", "also set restore.location"),
     ("restore.location=s3://b/p,restore.at=now", "the same restore point"),
     ("restore.location=s3://b/p/,backup.location=s3://b/p", "a new prefix"),
@@ -60,7 +63,7 @@ def test_Job_RestoresOnlyIntoANewCluster_AndOnlyOnce(new_cluster, pods):  # noqa
                         "--key-file", key_file], env=s3.environment(), check=True)
         objects = render({
             "replicas": 1, "zones": {"enabled": False}, "memory": "1Gi",
-            "restore": {"location": LOCATION},
+            "restore": {"location": LOCATION, "users": "add"},
             "backup": {"s3": {"endpoint": s3.endpoint, "keysSecret": "keys"}}})
         (pods.container,) = pod_of(objects["StatefulSet/multiraft"])["containers"]
         pods.start(0)

@@ -51,6 +51,13 @@
   {{- range regexFindAll `[0-9.]+[a-z]+` (toString .every) -1 }}
     {{- $everySeconds = addf $everySeconds (mulf (regexFind `[0-9.]+` .) (get $units (regexFind `[a-z]+` .))) }}
   {{- end }}
+  {{- $keepSeconds := 0 }}
+  {{- range regexFindAll `[0-9.]+[a-z]+` (toString .keep) -1 }}
+    {{- $keepSeconds = addf $keepSeconds (mulf (regexFind `[0-9.]+` .) (get $units (regexFind `[a-z]+` .))) }}
+  {{- end }}
+  {{- if and .keep (lt (float64 $keepSeconds) 86400.0) (not (has "--allow-short-keep" (.extraArgs | default list))) }}
+    {{- fail "backup.keep is less than a day. The unit m means minutes, so write months in days, such as 180d, or add --allow-short-keep to backup.extraArgs" }}
+  {{- end }}
   {{- if or (lt $everySeconds 0.1) (gt $everySeconds 3600.0) }}
     {{- fail "backup.every must be between 100ms and 1h" }}
   {{- end }}
@@ -79,9 +86,12 @@
     {{- fail "restore.at must be a time such as 2030-01-31T12:00:00Z, so that each pod of the Job chooses the same restore point" }}
   {{- end }}
   {{- range .extraArgs }}
-    {{- if regexMatch `^--(merge|again|other-cluster|add-users|replace|prefix|to-prefix)(=|$)` . }}
+    {{- if regexMatch `^--(merge|again|other-cluster|replace|prefix|to-prefix)(=|$)` . }}
       {{- fail (printf "restore.extraArgs: the Job can run again at any upgrade, so it only restores into a new cluster; remove %s" .) }}
     {{- end }}
+  {{- end }}
+  {{- if and .location (not .users) }}
+    {{- fail "set restore.users=add if this cluster replaces the saved one, so that its users and tokens work here, or restore.users=omit for a test copy" }}
   {{- end }}
 {{- end }}
 

@@ -20,6 +20,7 @@
             # A new pod resumes the restore, and changes nothing if it has finished.
             - --continue
             - --yes
+            - {{ eq (toString $restore.users) "add" | ternary "--add-users" "--no-users" }}
             {{- with $restore.at }}
             - {{ printf "--at=%s" . | quote }}
             {{- end }}
