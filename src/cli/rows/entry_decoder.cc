@@ -32,7 +32,6 @@ struct LostField {
 };
 constexpr LostField kLostFields[] = {
     {"flags", "Flags", "flags are not imported"},
-    {"lease", "", "leases are not imported, so their keys will not expire"},
     {"", "Session", "sessions are not imported, so their keys are not locked and will not expire"},
     {"namespace", "Namespace", "namespaces are not imported, so all keys share one keyspace"},
     {"partition", "Partition", "partitions are not imported, so all keys share one keyspace"}};
@@ -140,6 +139,14 @@ Result<Row> EntryDecoder::decode_other_store(JsonEntry& entry) {
   const auto value = entry.find(is_api ? "Value" : "value");
   if (value != entry.end()) fields.value = std::move(value->second.text);
   if (origin == Origin::kEtcd) {
+    const auto lease = entry.find("lease");
+    if (lease != entry.end() && lease->second.kind != FieldKind::kNull &&
+        lease->second.text != "0") {
+      return bad_entry(
+          "the key has a lease, which cannot be imported, so it would never expire. Leave such "
+          "keys out with `jq -c '.kvs[] | select(.lease == null)'`, or make them permanent with "
+          "`jq -c '.kvs[] | del(.lease)'`");
+    }
     (fields.value && value->second.kind != FieldKind::kNull ? has_values_ : lacks_values_) = true;
     if (!fields.value) fields.value.emplace();
     if (fields.key) MR_RETURN_IF_ERROR(decode_exact_base64("key", origin, *fields.key));

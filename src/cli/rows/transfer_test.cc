@@ -56,7 +56,7 @@ const std::string kConsulExport = R"([
 const std::string kEtcdExport =
     R"({"header":{"cluster_id":14841639068965178418,"revision":3},"kvs":[)"
     R"({"key":"YSJ9Lw==","create_revision":2,"mod_revision":2,"version":1},)"
-    R"({"key":"Yg==","mod_revision":3,"value":"AP8=","lease":7587818290816322434}],"count":2})"
+    R"({"key":"Yg==","mod_revision":3,"value":"AP8=","lease":0}],"count":2})"
     "\n";
 
 /// Gives the reader one byte at a time.
@@ -70,6 +70,11 @@ Result<std::vector<Row>> read_json_rows(const std::string& text) {
     if (!*row) return rows;
     rows.push_back(**row);
   }
+}
+
+TEST(EtcdExport, KeyWithALease_IsRefused) {
+  const auto rows = read_json_rows(R"({"key":"Yg==","mod_revision":3,"value":"AP8=","lease":7})");
+  EXPECT_NE(rows.status().message().find("never expire"), std::string::npos);
 }
 
 std::string table_in_utf16(bool is_big_endian) {
@@ -317,7 +322,7 @@ TEST_F(TransferTest, ExportsOfOtherStores_AreDecoded_AndLossesAreNamed) {
       {R"([{"LockIndex":0,"Key":"a\"}/","Flags":0,"Value":null,"ModifyIndex":1},)"
        R"({"Key":"b","Flags":0,"Value":"AP8=","Session":"adf4"}])",
        "sessions are not imported"},
-      {kEtcdExport, R"(their keys will not expire; keys affected: 1, the first is "b")"},
+      {kEtcdExport, "revisions are not imported"},
       {kEtcdExport + R"({"count":"3","kvs":[{"key":"Yg==","value":"AP8="}],"more":true})",
        "leave out --limit"},
       {R"({"key":"YSJ9Lw==","mod_revision":2})"
