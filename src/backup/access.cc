@@ -105,6 +105,14 @@ Access access_of(const registry::RegistryView& registry) {
   return access;
 }
 
+SavedCredentials count_credentials(const Access& access) {
+  SavedCredentials count{.users = access.users.size()};
+  for (const auto& store : access.client_cas) {
+    if (!store.second.empty()) ++count.stores;
+  }
+  return count;
+}
+
 Access without_withdrawn(const Access& saved, const Access& newer) {
   Access kept{.revoked = newer.revoked, .pending = newer.pending, .client_cas = saved.client_cas};
   for (const auth::User& user : saved.users) {

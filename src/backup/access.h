@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "auth/user_table.h"
+#include "backup/restore_permissions.h"
 #include "registry/key_table.h"
 #include "registry/view.h"
 
@@ -27,6 +28,7 @@ struct Access {
 };
 
 Access access_of(const registry::RegistryView& registry);
+SavedCredentials count_credentials(const Access& access);
 
 /// Allows only what both states allow, so it has neither the access that was withdrawn since
 /// `saved`, nor the access that was given since. A store that `newer` lacks keeps its CAs, because

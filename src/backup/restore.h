@@ -54,6 +54,7 @@ class Restorer {
     bool accepts_partial = false;    ///< Groups and ranges that the backup lacks stay empty.
     bool accepts_older_access = false;  ///< See Source::read_later_registries().
     RestorePermissions permissions;
+    UserFlags user_flags;
     /// The caller has founded the cluster and keeps its keys closed, so nobody can read them to
     /// check that it is empty.
     bool is_target_new = false;
@@ -67,7 +68,8 @@ class Restorer {
     Progress warn;  ///< For what cannot be brought back as it was.
     /// What the warning about expired keys recommends.
     std::string revival_command =
-        "multiraftctl backup rollback LOCATION --start '' --keep-existing --include-expired";
+        "multiraftctl backup rollback LOCATION --start '' --keep-existing --include-expired --ttl "
+        "DURATION";
     /// Called once the cluster has recorded this run, before any other change. May be null.
     std::function<void()> on_started;
   };
@@ -87,6 +89,7 @@ class Restorer {
     std::vector<NodeId> voters;
     std::string settings_json;  ///< An object with the settings that replace those of the file.
     StoreSnapshotOptions reading;
+    bool keeps_client_ca = false;  ///< Otherwise the settings must replace the CA of the file.
   };
   /// Of the options it only uses `goes_on`, `accepts_partial`, `progress` and `warn`. kConflict:
   /// the group exists, and was not restored from this file.
@@ -141,6 +144,10 @@ class Restorer {
   Result<std::string> find_keys_of_part();
   // -- restore_users.cc
   bool restores_users() const;
+  /// Valid after plan_access().
+  SavedCredentials foreign_credentials() const;
+  /// Refuses a choice of users that this run could not carry out.
+  Status check_user_flags() const;
   /// Decides which access comes back, and narrows the client CAs of stores_ accordingly.
   Status plan_access(const registry::RegistryView& former);
   /// Fills revocations_. Refuses if a node of the cluster uses a revoked key.

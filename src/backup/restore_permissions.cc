@@ -1,11 +1,28 @@
 #include "backup/restore_permissions.h"
 
+#include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
 
 #include <algorithm>
 #include <vector>
 
 namespace multiraft::backup {
+
+Status check_user_choice(const SavedCredentials& saved, const RestorePermissions& permissions,
+                         const UserFlags& flags) {
+  if (permissions.adds_users || permissions.omits_users) return Status::ok();
+  std::vector<std::string> kinds;
+  if (saved.users > 0) kinds.push_back(absl::StrCat("users (", saved.users, ")"));
+  if (saved.stores > 0)
+    kinds.push_back(absl::StrCat("stores with a client CA (", saved.stores, ")"));
+  if (kinds.empty()) return Status::ok();
+  return {StatusCode::kConflict,
+          absl::StrCat("the backup has ", absl::StrJoin(kinds, " and "),
+                       ", so the credentials of the saved cluster would work in this one. If this "
+                       "cluster replaces the saved one, add ",
+                       std::string(flags.add), ". To leave them out, as for a test copy, add ",
+                       std::string(flags.omit))};
+}
 
 Status check_permissions(const RestoreTarget& target, const RestorePermissions& permissions) {
   std::vector<std::string> reasons;
@@ -18,11 +35,8 @@ Status check_permissions(const RestoreTarget& target, const RestorePermissions& 
                       ". To keep its keys and add the other keys of the backup, add --merge. The "
                       "result mixes two states, and has the keys that were deleted since");
   }
-  if (target.saved_users > 0 && is_in_use && !permissions.adds_users) {
-    reasons.push_back("the backup has users (" + std::to_string(target.saved_users) +
-                      "), which would get access to a cluster that already has keys. To allow "
-                      "that, add --add-users. To restore only data, choose it with "
-                      "--start '' and --only");
+  if (const Status chosen = check_user_choice(target.credentials, permissions); !chosen) {
+    reasons.push_back(chosen.message());
   }
   if (reasons.empty()) return Status::ok();
   return {StatusCode::kConflict, absl::StrJoin(reasons, ". Also, ")};

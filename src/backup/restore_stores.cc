@@ -252,8 +252,9 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
 
 Status Restorer::open_store(GroupId store) {
   const std::string& client_ca = stores_.at(store).client_ca;
-  // An earlier run may have created the store with a CA that was withdrawn since.
-  if (is_resumed() && client_ca != saved_access_.client_cas.at(store) &&
+  // An earlier run may have created the store with a CA that was withdrawn or left out since.
+  if (is_resumed() &&
+      (options_.permissions.omits_users || client_ca != saved_access_.client_cas.at(store)) &&
       !lacks_client_ca(client_, store)) {
     const boost::json::object change{{"etcd", boost::json::object{{"client_ca", client_ca}}}};
     MR_RETURN_IF_ERROR(
@@ -293,6 +294,15 @@ Status Restorer::run(const StoreFile& file) {
 
   boost::json::object store = closed_store_json(snapshot->settings);
   const boost::json::value given = boost::json::parse(file.settings_json);
+  // The file does not say which cluster it is from.
+  if (!snapshot->settings.client_ca.empty() && !given.as_object().contains("client_ca") &&
+      !file.keeps_client_ca) {
+    return {StatusCode::kConflict,
+            file.path +
+                " names the client CA of the saved store, so that store's certificates would work "
+                "in the new one. To allow that, add --keep-client-ca. Otherwise give another CA "
+                "with --client-ca"};
+  }
   for (const auto& setting : given.as_object()) store[setting.key()] = setting.value();
   MR_RETURN_IF_ERROR(check_settings(store, *snapshot));
   if (!snapshot->warning.empty()) options_.warn(snapshot->warning);
@@ -301,7 +311,7 @@ Status Restorer::run(const StoreFile& file) {
         "this etcd has compacted its revisions, but a store does not compact by default and would "
         "reach its quota. If etcd ran with --auto-compaction-retention, run multiraftctl group "
         "set " +
-        to_string(file.group) + " --compact-after SECONDS");
+        to_string(file.group) + " --compact-after DURATION");
   }
   const std::string client_ca(store["client_ca"].as_string());
   boost::json::array voters;

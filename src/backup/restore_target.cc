@@ -148,7 +148,7 @@ Status Restorer::check_target() {
     if (!occupied) return occupied.status();
     target.occupied = std::move(*occupied);
   }
-  if (restores_users()) target.saved_users = access_.users.size();
+  target.credentials = foreign_credentials();
   return check_permissions(target, options_.permissions);
 }
 

@@ -105,17 +105,40 @@ bool has_client_ca(const Access& access) {
 }  // namespace
 
 bool Restorer::restores_users() const {
-  return !is_part() && !has_received_users(journal_.restores(), source_.cluster);
+  return !is_part() && !options_.permissions.omits_users &&
+         !has_received_users(journal_.restores(), source_.cluster);
+}
+
+SavedCredentials Restorer::foreign_credentials() const {
+  return origin_.cluster == history_.cluster ? SavedCredentials() : count_credentials(access_);
+}
+
+Status Restorer::check_user_flags() const {
+  const registry::RestorePosition first_user{file_numbers_.size(), 0};
+  if (options_.permissions.omits_users && first_user < resumed_at_) {
+    return {StatusCode::kConflict,
+            "an earlier run of this restore has already added users. Finish it with " +
+                std::string(options_.user_flags.add) +
+                ", and then remove them with multiraftctl user remove"};
+  }
+  const bool has_store_ca = std::ranges::any_of(
+      stores_, [](const auto& store) { return !store.second.client_ca.empty(); });
+  if (!options_.permissions.adds_users || restores_users() || has_store_ca || is_resumed()) {
+    return Status::ok();
+  }
+  return {
+      StatusCode::kConflict,
+      std::string(is_part() ? "a partial restore has no users"
+                            : "an earlier restore has brought or left out the users of that "
+                              "cluster, and bringing them now would undo what was decided here") +
+          ". Leave out --add-users, and create any missing user with multiraftctl user set"};
 }
 
 Status Restorer::plan_access(const registry::RegistryView& former) {
-  if (options_.permissions.adds_users && !restores_users() && !is_resumed()) {
-    return {
-        StatusCode::kConflict,
-        std::string(is_part() ? "a partial restore has no users"
-                              : "an earlier restore has brought the users of that cluster, and "
-                                "bringing them again would undo what was withdrawn here since") +
-            ". Leave out --add-users, and create any missing user with multiraftctl user set"};
+  MR_RETURN_IF_ERROR(check_user_flags());
+  // On a secure cluster, a store without a CA accepts no clients.
+  if (options_.permissions.omits_users) {
+    for (auto& store : stores_) store.second.client_ca.clear();
   }
   saved_access_ = access_of(former);
   if (!restores_users()) saved_access_.users.clear();
@@ -171,10 +194,10 @@ Status Restorer::plan_revocations() {
 }
 
 void Restorer::announce_access() {
-  if (!is_part() && !restores_users()) {
+  if (!is_part() && !restores_users() && !options_.permissions.omits_users) {
     options_.warn(
-        "users and tokens stay as they are, because an earlier restore has brought those of that "
-        "cluster");
+        "users and tokens stay as they are, because an earlier restore has brought or left out "
+        "those of that cluster");
   }
   if (is_part() && !revocations_.empty()) {
     options_.warn("the revoked certificates of the backup (" + std::to_string(revocations_.size()) +

@@ -14,7 +14,7 @@ mr_module(cli COLD
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
           location.cc follow_command.cc rollback_command.cc at_option.cc restore_points.cc
-          location_commands.cc
+          location_commands.cc restore_texts.cc
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
           snapshot_commands.cc snapshot_use.cc option_rules.cc
           backup_record_commands.cc backup_status.cc

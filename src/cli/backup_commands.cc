@@ -17,11 +17,11 @@
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
+#include "cli/restore_texts.h"
 #include "cli/rollback_options.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
 #include "cli/store_options.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {
@@ -232,70 +232,14 @@ backup::Restorer::Options restorer_options(Session& session, const Arguments& ar
   options.accepts_older_access = arguments.has("accept-older-access");
   options.permissions = {.merges = arguments.has("merge"),
                          .uses_other_cluster = arguments.has("other-cluster"),
-                         .adds_users = arguments.has("add-users")};
+                         .adds_users = arguments.has("add-users"),
+                         .omits_users = arguments.has("no-users")};
   options.progress = progress_of(session);
   options.warn = [&session](const std::string& text) {
     session.show_progress("");
     session.complain(text);
   };
   return options;
-}
-
-std::string span_text(const std::string& start, const std::string& end) {
-  const std::string from = start.empty() ? "" : " from \"" + printable(start) + "\"";
-  if (end.empty())
-    return start.empty() ? "all keys of the sharded keyspace" : "the keys" + from + " on";
-  return "the keys" + from + " before \"" + printable(end) + "\"";
-}
-
-/// Says what a restore does, and which keys become unavailable. Follows "This restores".
-Result<std::string> restore_plan(Session& session, continuous::PointSource& source,
-                                 const backup::Restorer::Options& options) {
-  const backup::Archive& archive = source.archive();
-  const std::string route = " of cluster " + to_string(archive.cluster) + " into the cluster at " +
-                            session.options().client.endpoints.front();
-  const std::string merging = options.permissions.merges
-                                  ? " Keys that exist keep their values, and the others are added."
-                                  : " The target must be empty.";
-  if (!options.only_keys && options.only_groups.empty()) {
-    return std::to_string(archive.files.size() - 1) + " groups and ranges" + route +
-           ", with their placement rules and revoked certificates." + merging +
-           (options.permissions.adds_users ? " The users of the backup join those of the cluster."
-                                           : "") +
-           " All keys of the cluster are unavailable until the restore ends. To undo a mistake in "
-           "a cluster that is in use, run backup rollback instead.";
-  }
-  std::string parts;
-  if (options.only_keys) parts = span_text(options.only_keys->start, options.only_keys->end);
-  for (const GroupId group : options.only_groups) {
-    parts += parts.empty() ? "" : ", and ";
-    const auto file = std::ranges::find(archive.files, group, &backup::ArchiveFile::group);
-    if (!is_range_group(group) || file == archive.files.end()) {
-      parts += "all keys of group " + to_string(group);
-      continue;
-    }
-    const Result<backup::KeySpan> keys = source.keys_of(*file);
-    if (!keys) return keys.status();
-    parts += span_text(keys->start, keys->end);
-  }
-  return "a part" + route + "." + merging +
-         " These keys are unavailable until the restore ends: " + parts +
-         ". Watches on their groups and ranges end. backup rollback restores keys of the sharded "
-         "keyspace without making them unavailable.";
-}
-
-/// The rollback that brings back the expired keys of this restore. `at_ms` is 0 for a single
-/// backup.
-std::string revival_command(const Arguments& arguments, uint64_t at_ms) {
-  std::string command = "multiraftctl backup rollback " + location_words(arguments);
-  if (at_ms != 0) command += " --at " + continuous::time_text(at_ms);
-  if (arguments.has("only")) {
-    command += " --start FIRST_KEY --end END_KEY";
-  } else {
-    command += " --start " + shell_word(arguments.text("start"));
-    if (arguments.has("end")) command += " --end " + shell_word(arguments.text("end"));
-  }
-  return command + " --keep-existing --include-expired";
 }
 
 Exit run_restore(Session& session, const Arguments& arguments) {
@@ -387,6 +331,7 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
   file.reading = {.temporary_directory = temporary_directory(),
                   .skips_hash_check = arguments.has("skip-hash-check"),
                   .ignores_auth = arguments.has("ignore-auth")};
+  file.keeps_client_ca = arguments.has("keep-client-ca");
   file.settings_json = json::serialize(*settings);
   if (arguments.has("key-file")) {
     const auto key =
@@ -447,7 +392,9 @@ std::vector<Command> backup_commands() {
             {"merge", "", "accept a target that has keys; keep them, and add the others"},
             {"other-cluster", "",
              "accept an unrelated cluster's backup in a cluster that has keys"},
-            {"add-users", "", "add the users of the backup to a cluster that has keys"},
+            {"add-users", "",
+             "let the users, tokens and stores' client CAs of the backup work in this cluster"},
+            {"no-users", "", "leave them out, as for a test copy"},
             {"accept-older-access", "",
              "if the newest copy of users and revocations is damaged, use an older one"},
             {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
@@ -466,7 +413,8 @@ std::vector<Command> backup_commands() {
            {excludes("merge", {"replace"}),
             excludes("again", {"continue"}, "--again also resumes an unfinished restore"),
             needs("live", {"prefix", "replace"}), needs("undo-to", {"prefix", "replace"}),
-            needs("no-undo", {"prefix", "replace"}),
+            needs("no-undo", {"prefix", "replace"}), excludes("add-users", {"no-users"}),
+            excludes("no-users", {"prefix", "to-prefix", "replace"}, "a rollback changes no users"),
             excludes("add-users", {"prefix", "to-prefix", "replace"},
                      "a rollback changes no users"),
             excludes("accept-older-access", {"prefix", "to-prefix", "replace"},
@@ -486,13 +434,16 @@ std::vector<Command> backup_commands() {
          "from `etcdctl snapshot save` on a store or an etcd, or a store's file of a backup"}},
        store_options({{"continue", "", "resume an interrupted restore"},
                       {"ignore-auth", "", "accept the file of an etcd with authentication enabled"},
+                      {"keep-client-ca", "",
+                       "let the client certificates of the saved store work in this one"},
                       {"key-file", "FILE", "the key of an encrypted backup"},
                       {"partial", "", "accept a store that was saved during its own restore"},
                       {"skip-hash-check", "",
                        "accept a file from etcd's data directory, which has no checksum"}}),
        run_restore_store,
        kShowsCluster,
-       {needs("force", {"quota-bytes", "compact-after"})}},
+       {needs("force", {"quota-bytes", "compact-after"}),
+        excludes("keep-client-ca", {"client-ca"})}},
   };
 }
 

@@ -18,7 +18,11 @@ inline const OptionSpec kParallelOption = {
     "parallel", "N", "requests at once, from 1 to 64; the default grows with the cluster"};
 inline const OptionSpec kMaxAgeOption = {
     "max-age", "DURATION", "make health report this backup when its restore point is older"};
+inline const OptionSpec kShortKeepOption = {"allow-short-keep", "",
+                                            "accept a --keep of less than a day"};
 
+/// 0 without --keep.
+Result<int64_t> read_keep_ns(const Arguments& arguments);
 /// 0 without --parallel.
 Result<size_t> read_parallel(const Arguments& arguments);
 /// 0 without --max-age.

@@ -1,12 +1,10 @@
 // backup expire: shortens the history of a continuous backup.
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/str_cat.h>
 
 #include <algorithm>
 #include <set>
 
-#include "base/typed_duration.h"
 #include "cli/continuous_commands.h"
 #include "cli/location.h"
 #include "continuous/damage.h"
@@ -15,17 +13,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-Result<uint64_t> read_keep_ms(const Arguments& arguments) {
-  const std::string& text = arguments.text("keep");
-  const Result<int64_t> keep_ns = typed_duration(text);
-  if (keep_ns && *keep_ns >= env::kSecond && std::ranges::any_of(text, absl::ascii_isalpha)) {
-    return static_cast<uint64_t>(*keep_ns / env::kMillisecond);
-  }
-  return Status(StatusCode::kInvalidArgument,
-                "give the new period with --keep, as a duration with the unit s, m (minutes), h or "
-                "d, such as 12h or 90d, and of at least 1s");
-}
 
 json::object describe_points(const std::vector<continuous::Point>& points) {
   json::object document{{"points", points.size()}};
@@ -93,8 +80,10 @@ bool keeps_damage(const continuous::ExpiryPlan& plan, const std::vector<Status>&
 }
 
 Exit run_expire(Session& session, const Arguments& arguments) {
-  const Result<uint64_t> keep_ms = read_keep_ms(arguments);
-  if (!keep_ms) return session.refuse_usage(keep_ms.status().message());
+  const Result<int64_t> keep_ns = read_keep_ns(arguments);
+  if (!keep_ns) return session.refuse_usage(keep_ns.status().message());
+  if (*keep_ns == 0) return session.refuse_usage("give the new period, as in --keep 90d");
+  const auto keep_ms = static_cast<uint64_t>(*keep_ns / env::kMillisecond);
   const auto opened = open_location(session.environment(), arguments);
   if (!opened) return session.refuse_usage(opened.status().message());
   storage::Storage& location = **opened;
@@ -107,10 +96,9 @@ Exit run_expire(Session& session, const Arguments& arguments) {
   }
   const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  const Result<continuous::ExpiryPlan> plan =
-      continuous::plan_expiry(location, *catalog,
-                              {*keep_ms, continuous::wall_ms(session.environment().clock()),
-                               arguments.has("ignore-holds")});
+  const Result<continuous::ExpiryPlan> plan = continuous::plan_expiry(
+      location, *catalog,
+      {keep_ms, continuous::wall_ms(session.environment().clock()), arguments.has("ignore-holds")});
   if (!plan) return explain_backup_error(session, plan.status());
   const std::vector<Status> problems = catalog->problems();
   for (const Status& problem : problems) {
@@ -154,7 +142,8 @@ Command expire_command() {
           "Shortens the period of a continuous backup, and deletes its older restore points.",
           {kLocation},
           location_options(
-              {{"keep", "DURATION", "the new period, such as 12h or 90d (required)"},
+              {{"keep", "DURATION", "the new period, such as 3d or 90d (required)"},
+               kShortKeepOption,
                {"ignore-holds", "", "also delete files that an unfinished restore needs"},
                {"accept-damage", "", "delete restore points although later files are damaged"},
                {"dry-run", "", "show what would be deleted, but change nothing"},

@@ -84,7 +84,9 @@ Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments
     }
     options.verify_bytes_per_second = *rate;
   }
-  MR_RETURN_IF_ERROR(read_interval(arguments, "keep", "1s", options.keep_ns));
+  const Result<int64_t> keep_ns = read_keep_ns(arguments);
+  if (!keep_ns) return keep_ns.status();
+  options.keep_ns = *keep_ns;
   if (options.every_ns > kEveryNsMax) {
     return Status(StatusCode::kInvalidArgument,
                   "--every may be at most 1h; for rarer backups, schedule backup save");
@@ -150,6 +152,18 @@ std::string address_of(const storage::Storage& location, const Arguments& argume
   return full_location(location, s3_endpoint(arguments));
 }
 
+Result<int64_t> read_keep_ns(const Arguments& arguments) {
+  constexpr int64_t kDayNs = 86'400 * env::kSecond;
+  int64_t keep_ns = 0;
+  MR_RETURN_IF_ERROR(read_interval(arguments, "keep", "1s", keep_ns));
+  if (keep_ns == 0 || keep_ns >= kDayNs || arguments.has(kShortKeepOption.name)) return keep_ns;
+  return Status(StatusCode::kInvalidArgument,
+                "--keep " + arguments.text("keep") + " would delete restore points after " +
+                    continuous::rough_duration(static_cast<uint64_t>(keep_ns / env::kMillisecond)) +
+                    ". The unit m means minutes, so write months in days, such as 180d. If you "
+                    "want less than a day, add --allow-short-keep");
+}
+
 Result<size_t> read_parallel(const Arguments& arguments) {
   if (!arguments.has("parallel")) return size_t{0};
   const uint64_t count = parse_number(arguments.text("parallel")).value_or(0);
@@ -195,6 +209,7 @@ Command follow_command() {
            {"keep", "DURATION",
             "how far back restore points are kept (default: as before, or 7d); only backup expire "
             "shortens it"},
+           kShortKeepOption,
            {kMaxAgeOption.name, kMaxAgeOption.value,
             "make health report this backup when its restore point is older (default 5m, or three "
             "times --every if that is longer)"},
@@ -202,7 +217,8 @@ Command follow_command() {
             "let a location that holds another history continue with this epoch of the cluster"},
            kParallelOption}),
       run_follow,
-      kUsesCluster};
+      kUsesCluster,
+      {needs("allow-short-keep", {"keep"})}};
 }
 
 }  // namespace multiraft::cli

@@ -74,7 +74,7 @@ void mention_expired_keys(Session& session, const RollbackCounts& found) {
   if (found.expired == 0) return;
   session.complain(absl::StrCat(found.expired,
                                 " keys existed at that time, but their time to live has passed. "
-                                "To bring them back too, add --include-expired"));
+                                "To bring them back too, add --include-expired and --ttl"));
 }
 
 Exit show_rollback(Session& session, const RollbackSummary& done, const RollbackOptions& options) {
@@ -314,7 +314,6 @@ Command rollback_command() {
            {"to-prefix", "PREFIX", "with --prefix: write the keys under this prefix instead"},
            {"replace", "", "with --to-prefix: overwrite and delete the keys that are there"},
            {"include-expired", "", "also bring back keys that have expired since that time"},
-           {"ttl", "SECONDS", "with --include-expired: their new time to live; by default none"},
            {"allow-empty", "", "delete all these keys if the backup has none of them"},
            {"other-cluster", "", "accept a backup of another cluster or epoch"},
            {"partial", "", "accept a partial backup that may lack the last transactions"},
@@ -325,8 +324,7 @@ Command rollback_command() {
       kShowsCluster,
       with_rollback_rules(
           {excludes("keep-existing", {"replace"}),
-           needs("replace", {"to-prefix"}, "a rollback in place always replaces the keys"),
-           needs("ttl", {"include-expired"})})};
+           needs("replace", {"to-prefix"}, "a rollback in place always replaces the keys")})};
 }
 
 }  // namespace multiraft::cli

@@ -69,7 +69,9 @@ Arguments at_place(const Arguments& arguments, const std::string& place) {
 std::vector<OptionSpec> with_rollback_options(std::vector<OptionSpec> others) {
   others.insert(
       others.end(),
-      {{"live", "", "in a rollback: set no fence, and leave the keys that clients write meanwhile"},
+      {{"ttl", "SECONDS", "with --include-expired: the new time to live of these keys"},
+       {"no-ttl", "", "with --include-expired: these keys never expire again"},
+       {"live", "", "in a rollback: set no fence, and leave the keys that clients write meanwhile"},
        {"undo-to", "LOCATION", "in a rollback: save the present keys there first"},
        {"no-undo", "", "in a rollback: remove keys even if they cannot be restored afterwards"}});
   return others;
@@ -78,6 +80,8 @@ std::vector<OptionSpec> with_rollback_options(std::vector<OptionSpec> others) {
 std::vector<OptionRule> with_rollback_rules(std::vector<OptionRule> others) {
   others.insert(others.end(),
                 {needs("to-prefix", {"prefix"}), excludes("undo-to", {"no-undo"}),
+                 needs("ttl", {"include-expired"}), needs("no-ttl", {"include-expired"}),
+                 excludes("ttl", {"no-ttl"}),
                  excludes("continue", {"live"},
                           "to finish a live rollback, run the command that it has printed")});
   return others;
@@ -98,8 +102,13 @@ Result<continuous::RollbackOptions> read_rollback_options(const Arguments& argum
   scope.source = arguments.has("prefix")
                      ? backup::KeySpan::of_prefix(scope.prefix)
                      : backup::KeySpan{arguments.text("start"), arguments.text("end")};
-  if (arguments.has("include-expired")) scope.revived_ttl_seconds = 0;
-  if (!arguments.has("ttl")) return options;
+  if (arguments.has("no-ttl")) scope.revived_ttl_seconds = 0;
+  if (!arguments.has("include-expired") || arguments.has("no-ttl")) return options;
+  if (!arguments.has("ttl")) {
+    return wrong_rollback(
+        "the keys that --include-expired brings back need a new time to live, because theirs has "
+        "passed. Add one, such as --ttl 30d, or add --no-ttl to make them permanent");
+  }
   const uint64_t ttl_seconds = parse_number(arguments.text("ttl")).value_or(0);
   if (ttl_seconds == 0 || ttl_seconds > limits::kTtlSecondsMax) {
     return wrong_rollback("--ttl must be between 1 second and 365 days");
@@ -126,8 +135,8 @@ std::string repeating_command(const Arguments& arguments, const continuous::Roll
   } else if (arguments.has("to-prefix")) {
     command += " --replace";
   }
-  for (const char* flag :
-       {"include-expired", "partial", "allow-empty", "other-cluster", "no-undo", "live"}) {
+  for (const char* flag : {"include-expired", "no-ttl", "partial", "allow-empty", "other-cluster",
+                           "no-undo", "live"}) {
     if (arguments.has(flag)) absl::StrAppend(&command, " --", flag);
   }
   return command;

@@ -12,6 +12,14 @@ from harness import BIN, Node, eventually
 from lockers import DEFAULT_SIGNALS, ctl_words
 
 QUICKLY = ("--every", "100ms")
+SHORT = "--allow-short-keep"
+
+
+def if_known(programs: pathlib.Path, verb: str, flag: str) -> list[str]:
+    """The flag of a backup command, unless these binaries are too old to have it."""
+    words = [str(programs / "multiraftctl"), "backup", verb, "--help"]
+    shown = subprocess.run(words, capture_output=True, text=True, check=True).stdout
+    return [flag] if flag in shown else []
 
 
 def time_text(seconds: float) -> str:

@@ -214,6 +214,6 @@ def test_FullRestore_BringsBackTheRole_ButNoFormerRecord(secure, saver, new_clus
     report(secure[1], "former", restore_point=ago(0))
     secure_ctl(secure, "backup", "save", tmp_path / "saved")
     restored = new_cluster(security="strict").start(1)
-    secure_ctl(restored, "backup", "restore", tmp_path / "saved", "--yes")
+    secure_ctl(restored, "backup", "restore", tmp_path / "saved", "--add-users", "--yes")
     records = restored[1].ask("GET", "/v1/backups", headers=saver).json()["backups"]
     assert [record["name"] for record in records] == ["restored"]

@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Callable
 
 import pytest
-from following import Location
+from following import SHORT, Location
 from harness import Cluster, Node, eventually
 from lockers import ctl_words
 from s3_mock import MockS3, Request, Response, error_response
@@ -52,16 +52,19 @@ def test_ShorterKeep_DeletesNothing_UntilExpireIsConfirmed(node: Node, location:
     follower.terminate()
     follower.wait()
     oldest = location.points(node)[0]
-    follower = location.follow([node], "--every", "100ms", "--keep", "1s")
+    follower = location.follow([node], "--every", "100ms", "--keep", "1s", SHORT)
     location.wait_logged(follower, "backup expire")
     location.next_point(node)
 
     for options in (), ("--keep", "7"), ("--keep", "6M"):
         assert "--keep" in location.run(node, "expire", "--yes", *options, status=2).stderr
-    assert f"from {oldest}" in location.run(node, "expire", "--keep=1s", status=2).stderr
-    plan = json.loads(location.run(node, "expire", "--keep=1s", "--dry-run", "-o", "json").stdout)
+    for words in ("expire", "--yes"), ("follow",):
+        for keep in "6m", "23h59m":
+            assert SHORT in location.run(node, *words, "--keep", keep, status=2).stderr
+    assert f"from {oldest}" in location.run(node, "expire", "--keep=1s", SHORT, status=2).stderr
+    plan = json.loads(location.run(node, "expire", "--keep=1s", SHORT, "--dry-run", "-o", "json").stdout)
     assert plan["deleted"]["from"] == location.points(node)[0] == oldest
-    location.run(node, "expire", "--keep=1s", "--yes")
+    location.run(node, "expire", "--keep=1s", SHORT, "--yes")
     assert location.points(node)[0] >= plan["kept"]["from"] > oldest
     location.next_point(node)
     location.run(node, "verify")
@@ -69,7 +72,7 @@ def test_ShorterKeep_DeletesNothing_UntilExpireIsConfirmed(node: Node, location:
 
 def test_RestoreThatWaitsForItsConfirmation_KeepsItsPoint(node: Node, location: Location) -> None:
     put(node, b"orders/1")
-    follower = location.follow([node], *HURRIED, "--keep", "2s")
+    follower = location.follow([node], *HURRIED, "--keep", "2s", SHORT)
     moment = location.next_point(node)
     follower.send_signal(signal.SIGSTOP)
     assert node.ask("DELETE", "/v1/kv/orders/1").status == 204
@@ -81,7 +84,7 @@ def test_RestoreThatWaitsForItsConfirmation_KeepsItsPoint(node: Node, location: 
             assert restore.stderr and any("This will" in line for line in restore.stderr)
             follower.send_signal(signal.SIGCONT)
             location.wait_logged(follower, "a restore still needs")
-            assert "--ignore-holds" in location.run(node, "expire", "--keep=2s", "--yes").stderr
+            assert "--ignore-holds" in location.run(node, "expire", "--keep=2s", SHORT, "--yes").stderr
             os.write(terminal, b"yes\n")
             assert restore.wait(60) == 0
         finally:
@@ -94,14 +97,14 @@ def test_RestoreThatWaitsForItsConfirmation_KeepsItsPoint(node: Node, location: 
 
 def test_WriteOnceBucket_GetsItsBases_AndOneWarning(node: Node, tmp_path: pathlib.Path) -> None:
     with WriteOnceS3() as s3, Location("s3://backups/p", tmp_path, (), s3.environment()) as bucket:
-        follower = bucket.follow([node], *HURRIED, "--keep", "1s")
+        follower = bucket.follow([node], *HURRIED, "--keep", "1s", SHORT)
         bucket.wait_logged(follower, "cannot remove old files")
         bases = bucket.log_of(follower).count("saved the base")
         bucket.wait_logged(follower, "saved the base", times=bases + 2)
         log = bucket.log_of(follower)
         assert log.count("warning:") == 1 and "cannot save" not in log and "credentials" not in log
         bucket.run(node, "verify")
-        refused = bucket.run(node, "expire", "--keep=1s", "--yes", status=1)
+        refused = bucket.run(node, "expire", "--keep=1s", SHORT, "--yes", status=1)
         assert "RetentionPolicyNotMet" in refused.stderr
 
 
@@ -115,7 +118,7 @@ def test_FullBucket_IsFreedByExpire_AndTheFollowerContinues(
         bucket.wait_logged(follower, "QuotaExceeded")
         follower.kill()
         follower.wait()
-        bucket.run(node, "expire", "--keep=1s", "--yes")
+        bucket.run(node, "expire", "--keep=1s", SHORT, "--yes")
         follower = bucket.follow([node])
         bucket.wait_logged(follower, "kept for 1 s")
         bucket.next_point(node)

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from contents import SHARDED, get_json, group_space, key_path, read_items
-from following import Location, seconds_of, time_text
+from following import SHORT, Location, seconds_of, time_text
 from harness import eventually
 from history import merge, split, start_with_outsider, values_of
 from test_backup import ctl
@@ -295,7 +295,7 @@ def test_KeysThatAPartialRestoreLoads_ReachTheBackup(new_cluster, node, location
 
 def test_Retention_RemovesOldBases_AndALostFileLeadsToANewOne(
         new_cluster, node, location, directory):
-    follower = location.follow([node], "--every", "100ms", "--base-every", "1s", "--keep", "2s")
+    follower = location.follow([node], "--every", "100ms", "--base-every", "1s", "--keep", "2s", SHORT)
     put(node, b"a")
     oldest = location.next_point(node)
 
@@ -311,7 +311,7 @@ def test_Retention_RemovesOldBases_AndALostFileLeadsToANewOne(
     location.run(node, "verify")
     assert keys_of(restored(new_cluster, location, "--at", points[0])) == keys_of(node)
 
-    follower = location.follow([node], "--every", "100ms", "--keep", "4s")
+    follower = location.follow([node], "--every", "100ms", "--keep", "4s", SHORT)
     location.next_point(node)
     location.next_point(node)
     change_files(directory)[-1].unlink()

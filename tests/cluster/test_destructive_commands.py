@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Callable
 
 import pytest
-from following import Location
+from following import SHORT, Location
 from harness import BIN, Cluster
 from test_backup_faults import one_node, proxy
 from test_backup_retention import HURRIED
@@ -48,7 +48,7 @@ def test_Expire_KeepsOlderPoints_WhileANewerFileIsDamaged(
         follower.wait()
     oldest = location.points(node)[0]
     (max(tmp_path.glob("backup/bases/*/MANIFEST")).parent / "registry").unlink()
-    words = ("expire", "--keep=1s", "--yes")
+    words = ("expire", "--keep=1s", SHORT, "--yes")
     assert "--accept-damage" in location.run(node, *words, status=4).stderr
     assert location.points(node)[0] == oldest
     location.run(node, *words, "--accept-damage")

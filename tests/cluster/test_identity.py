@@ -314,6 +314,7 @@ def test_WithdrawnRights_StayWithdrawnAfterACrashAndARestore(company, tmp_path):
     first.wait_logged("trust is damaged")
     shutil.rmtree(first.state_dir)
     first.start().wait_ready()
-    assert "may have returned" in company.ctl("backup", "restore", tmp_path / "backup", "--yes")
+    said = company.ctl("backup", "restore", tmp_path / "backup", "--add-users", "--yes")
+    assert "may have returned" in said
     assert revoked(first) == {leaked.fingerprint, leaked_node.fingerprint}
     assert [api_identity(first, pair) for pair in (admin, leaked)] == ["admin", None]

@@ -175,7 +175,8 @@ def test_BackupAndRestore_NeedOnlyANodeDirectory(pair, new_cluster, tmp_path):
     ctl(*on_node, "user", "set", "ada", "monitor")
     ctl(*on_node, "backup", "save", tmp_path / "backup")
     new = new_cluster(flags=STEADY, security="strict")
-    node = add_node(new, 1, f"-restore={tmp_path / 'backup'}").start().wait_ready()
+    flags = f"-restore={tmp_path / 'backup'}", "-restore_users=yes"
+    node = add_node(new, 1, *flags).start().wait_ready()
     assert node.ask("GET", "/v1/kv/colour").body == b"blue"
     assert node.ask("GET", "/v1/auth/users/ada").status == 200
 

@@ -86,7 +86,7 @@ def test_RestoreToAnEarlierTime_NeverWritesWithdrawnAccess_AndNamesIt(
     requests: list[str] = []
     with relay([node], lambda path, body: requests.append(f"{path} {body!r}")) as front:
         said = Location(history.directory, tmp_path).run(
-            front, "restore", "--at", history.before, "--yes").stderr
+            front, "restore", "--at", history.before, "--add-users", "--yes").stderr
     assert access_in(node) == expected_access(history)
     for withdrawn in "the user bob", "grants of ann", history.leaked_token, LEAKED_KEY:
         assert withdrawn in said
@@ -100,7 +100,7 @@ def test_RestoreToAnEarlierTime_NeverWritesWithdrawnAccess_AndNamesIt(
 def test_ResumedRestore_TakesBackWhatWasWithdrawnSinceItsFirstRun(
         new_cluster: NewCluster, history: History, tmp_path: pathlib.Path) -> None:
     node = one_node(new_cluster)
-    words = ("restore", "--at", history.before, "--yes", "--continue")
+    words = ("restore", "--at", history.before, "--add-users", "--yes", "--continue")
     with relay([node], lambda path, _: path.endswith("/zoe") and (400, "bad_request")) as front:
         Location(history.early_copy, tmp_path).run(front, *words, status=1)
     assert history.leaked_token in access_in(node)["ann"] and "bob" in access_in(node)
@@ -115,7 +115,7 @@ def test_DamagedNewestRegistry_IsRefused_UnlessAnOlderOneIsAccepted(
     newest = max(directory.glob("*/*/registry"), key=lambda path: path.parent.name)
     whole = newest.read_bytes()
     node, location = one_node(new_cluster), Location(directory, tmp_path)
-    words = ("restore", "--at", history.before, "--yes")
+    words = ("restore", "--at", history.before, "--add-users", "--yes")
     for damaged in whole[:-1], whole[:-20] + bytes([whole[-20] ^ 1]) + whole[-19:], None:
         newest.write_bytes(damaged) if damaged else newest.unlink()
         said = location.run(node, *words, status=1).stderr

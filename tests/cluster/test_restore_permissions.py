@@ -1,15 +1,16 @@
 """Each flag of a restore grants one permission, and a command without it changes nothing."""
 
 import pathlib
+import subprocess
 from collections.abc import Callable
 
 import pytest
 from contents import SHARDED, read_items
-from harness import PORTS, STEADY, Cluster, Node
+from harness import BIN, PORTS, STEADY, Cluster, Node
 from stores import Store, start_with_stores
 from test_backup import ctl
 from test_backup_faults import one_node
-from test_restore_state import restore, states
+from test_restore_state import relay, restore, states
 
 NewCluster = Callable[..., Cluster]
 
@@ -46,10 +47,10 @@ def test_ScriptThatAlwaysContinues_RestoresOnce_AndNeverMixesTwoBackups(
         new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
     monday, tuesday = nights
     staging = one_node(new_cluster)
-    restore(staging, monday, "--continue")
+    restore(staging, monday, "--continue", "--add-users")
     ctl(staging, "del", "monday")
     ctl(staging, "user", "remove", "tester")
-    restore(staging, monday, "--continue")
+    restore(staging, monday, "--continue", "--add-users")
     for backup, flag in (tuesday, "--continue"), (tuesday, "--again"), (monday, "--again"):
         said = restore(staging, backup, flag, status=4)
         assert "--merge" in said and "--other-cluster" not in said
@@ -90,7 +91,65 @@ def test_Restore_RefusesWhatItWouldIgnoreOrCannotFind(
     assert not contents(node) and not states(node)
     # A new cluster may already have the user of its backup agent.
     ctl(node, "user", "set", "own", "backup")
-    restore(node, nights[0])
+    restore(node, nights[0], "--add-users")
+
+
+def test_NewCluster_GetsTheSavedUsersOnlyByChoice(
+        new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
+    node = one_node(new_cluster)
+    for flags in (), ("--continue",), ("--dry-run",):
+        said = restore(node, nights[0], *flags, status=4)
+        assert "--add-users" in said and "--no-users" in said
+    restore(node, nights[0], "--add-users", "--no-users", status=2)
+    assert not states(node)
+    with relay([node], lambda path, body: b"saved" in body and (400, "bad_request")) as front:
+        restore(front, nights[0], "--no-users", status=1)
+    assert "--no-users" in restore(node, nights[0], "--continue", status=4)
+    restore(node, nights[0], "--continue", "--no-users")
+    assert contents(node)[b"monday"] == b"saved" and not grants_by_user(node)
+
+
+def test_RestoreAtTheStart_NeedsTheSameChoice(
+        new_cluster: NewCluster, nights: list[pathlib.Path], tmp_path: pathlib.Path) -> None:
+    flag = f"-restore={nights[0]}"
+    refused = subprocess.run(
+        [BIN / "multiraft", f"-state_dir={tmp_path / 'state'}", "-id=1", flag,
+         f"-raft=127.0.0.1:{PORTS.take()}", f"-api=127.0.0.1:{PORTS.take()}"],
+        capture_output=True, text=True, timeout=60, check=False)
+    assert refused.returncode != 0 and "-restore_users=yes" in refused.stderr
+    assert not (tmp_path / "state/node").exists()
+    for choice, users in ("no", set()), ("yes", {"shop", "tester"}):
+        node = new_cluster(flags=STEADY).add(1, flags=[flag, f"-restore_users={choice}"])
+        assert grants_by_user(node.start().wait_ready()).keys() == users
+
+
+def test_StoreOfAnotherCluster_TrustsItsClientCaOnlyByChoice(
+        new_cluster: NewCluster, tmp_path: pathlib.Path) -> None:
+    def secure_node() -> Node:
+        return start_with_stores(new_cluster(flags=STEADY, security="strict"), 1)[1]
+
+    def run(node: Node, *words: object, status: int = 0) -> str:
+        return ctl(node, "--security-dir", node.security.path, *words, status=status)
+
+    former, saved = secure_node(), tmp_path / "saved"
+    run(former, "security", "tenant", tmp_path / "tenant")
+    run(former, "group", "create", 7, 1, "--etcd-port", PORTS.take(),
+        "--client-ca", tmp_path / "tenant/client-ca.crt")
+    run(former, "backup", "save", saved)
+    former.stop()
+    node = secure_node()
+    words = ("backup", "restore", saved, "--yes")
+    for part in (), ("--only", 7):
+        assert "client CA" in run(node, *words, *part, status=4)
+    from_file = ("group", "restore", 8, 1, saved / "group-7", "--etcd-port", PORTS.take())
+    assert "--keep-client-ca" in run(node, *from_file, status=4)
+    run(node, *words, "--no-users")
+    assert "client_ca" not in node.ask("GET", "/v1/groups/7").json()["etcd"]
+    run(node, "group", "delete", 7, "--yes")
+    run(node, *words, "--only", 7, "--add-users")
+    run(node, *from_file, "--keep-client-ca")
+    for store in 7, 8:
+        assert node.ask("GET", f"/v1/groups/{store}").json()["etcd"]["client_ca"]
 
 
 def test_ContinuedRestoreOfAStore_AcceptsOnlyTheStoreThatItHasMade(

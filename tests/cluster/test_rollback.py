@@ -256,7 +256,13 @@ def test_LocksAndRenewedSessions_StayAndExpiredKeysComeBackOnRequest(new_cluster
                in saved.run(target, "restore", "--dry-run").stderr, "the session has expired too")
     said = saved.run(target, "restore", "--yes").stderr
     assert "2 keys of the backup have expired" in said
-    ctl(target, *shlex.split(said.split("credentials: multiraftctl ")[1].splitlines()[0]), "--yes")
+    printed = said.split("credentials: multiraftctl ")[1].splitlines()[0]
+    revival = shlex.split(printed.removesuffix(" --ttl DURATION"))
+    assert "--no-ttl" in ctl(target, *revival, "--yes", status=2)
+    spelled = ("restore", "--prefix", "k/", "--merge", "--include-expired", "--yes")
+    assert "--no-ttl" in saved.run(target, *spelled, status=2).stderr
+    saved.run(target, *spelled, "--ttl", "1h", "--dry-run")
+    ctl(target, *revival, "--no-ttl", "--yes")
     assert read_items(target, SHARDED)[b"k/coupon"].expires_at is None
 
 
@@ -306,6 +312,6 @@ def test_KeyThatTheClusterRemovesDuringTheRollback_StillComesBack(new_cluster, t
 
     with TcpProxy(target.api_port, lambda: passes) as proxy:
         words = ("backup", "rollback", tmp_path / "saved", "--prefix", "k/", "--keep-existing",
-                 "--include-expired", "--live", "--yes")
+                 "--include-expired", "--no-ttl", "--live", "--yes")
         subprocess.run([BIN / "multiraftctl", "--endpoints", proxy.address, *words], check=True)
     assert read_items(target, SHARDED)[b"k/coupon"].expires_at is None

@@ -129,7 +129,7 @@ def test_KillInEachStep_LeavesAFence_WhoseNoteFinishesOrUndoesTheRollback(mistak
     for request in PLANNING, CLOSING, APPLYING, LIFTING:
         interrupt(mistake, request)
         assert fences(node)[0]["phase"] == ("writes" if request in (PLANNING, CLOSING) else "all")
-        for other in ("--keep-existing",), ("--include-expired",):
+        for other in ("--keep-existing",), ("--include-expired", "--no-ttl"):
             mistake.roll_back("--continue", "--yes", *other, status=4)
         run_printed(node, noted_commands(node)[0])
         assert state(node) == SAVED | OTHERS and not fences(node), request

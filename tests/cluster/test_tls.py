@@ -203,7 +203,8 @@ def test_Restore_WorksOnAStrictNode(secure, new_cluster, tmp_path):
     admin = ["--endpoints", secure[1].url, "--security-dir", secure.security.path]
     saved = ctl(*admin, "backup", "save", tmp_path / "backup")
     assert saved.returncode == 0, saved.stderr
-    restored = new_cluster(security="strict").add(1, flags=[f"-restore={tmp_path / 'backup'}"])
+    flags = [f"-restore={tmp_path / 'backup'}", "-restore_users=yes"]
+    restored = new_cluster(security="strict").add(1, flags=flags)
     assert restored.start().wait_ready().read(1, "saved").text().strip() == "value"
 
 

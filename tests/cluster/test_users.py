@@ -520,7 +520,7 @@ def test_users_outlast_restarts_and_come_back_from_a_backup(new_cluster, tmp_pat
     old.wait_ready()
     check(old)
     new = new_cluster(flags=STEADY, security="strict").start(1)
-    ctl(new, "backup", "restore", tmp_path / "backup", "--yes")
+    ctl(new, "backup", "restore", tmp_path / "backup", "--add-users", "--yes")
     check(new)
 
     old.kill_all()

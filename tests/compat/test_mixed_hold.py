@@ -14,7 +14,7 @@ import multiraft
 import pytest
 from bank import TOTAL, Bank, total_at
 from contents import SHARDED, compare_replicas, get_json, group_space, read_items, read_ranges
-from following import Location
+from following import Location, if_known
 from harness import BIN, Cluster, Node, eventually
 from history import BankConsumer, merge, split, values_of
 from old_release import OLD, needs_old_release, old_version
@@ -190,7 +190,9 @@ class Trial:
             fresh.security, fresh.security_mode = self.security, "strict"
             target = fresh.add(1)
             target.bin = binaries
-            self.location.run(target.start().wait_ready(), "restore", "--yes", "--at", point)
+            users = if_known(self.location.bin, "restore", "--add-users")
+            self.location.run(target.start().wait_ready(), "restore", "--yes", "--at", point,
+                              *users)
             assert total_at(target) == TOTAL
             yield target
 

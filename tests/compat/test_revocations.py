@@ -56,5 +56,6 @@ def test_Backup_RestoresRevocations(cluster, clock, release):
     unpack(release / BACKUP, cluster.folder)
     node = start_secure(add_store_node(cluster, []), clock)
     cluster.wait_placed(1)
-    clock.ctl(*admin_options(node), "backup", "restore", cluster.folder / "backup", "--yes")
+    clock.ctl(*admin_options(node), "backup", "restore", cluster.folder / "backup", "--yes",
+              "--add-users")
     check_certificates(cluster, load_expected(cluster.folder))

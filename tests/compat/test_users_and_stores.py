@@ -66,7 +66,7 @@ def test_Backup_RestoresUsersAndStore(cluster, clock, release):
     store = start_node(cluster, clock, [])
     admin = ["--endpoints", store.node.url, "--security-dir", store.node.security.path]
     clock.ctl("backup", "verify", cluster.folder / "backup")
-    clock.ctl(*admin, "backup", "restore", cluster.folder / "backup", "--yes")
+    clock.ctl(*admin, "backup", "restore", cluster.folder / "backup", "--add-users", "--yes")
     assert store.node.ask("GET", "/v1/kv/shop/once").body == b"once"
     check_users(store.node, expected["users"])
     check_restored(store.wait(), expected["store"])
@@ -81,7 +81,8 @@ def test_SnapshotFile_BecomesAStore(cluster, clock, release):
     snapshots = sorted(cluster.folder.glob("store*.db"))  # One for each format of the release.
     assert snapshots
     for snapshot in snapshots:
-        clock.ctl("--endpoints", store.node.url, "group", "restore", store.group, 1, snapshot)
+        clock.ctl("--endpoints", store.node.url, "group", "restore", store.group, 1, snapshot,
+                  "--keep-client-ca")
         check_restored(store.wait(), load_expected(cluster.folder)["store"])
         check_store_writes(store)
         assert store.node.ask("DELETE", f"/v1/groups/{store.group}").status == 204

@@ -52,5 +52,6 @@ def test_Backup_KeepsTheOriginsOfBoundaries(cluster, release):
     cluster.flags += QUICK_MERGES
     clock = Clock(cluster.folder, NEXT_DAY)
     node = start_node(cluster, clock)
-    clock.ctl("--endpoints", node.url, "backup", "restore", cluster.folder / "backup", "--yes")
+    clock.ctl("--endpoints", node.url, "backup", "restore", cluster.folder / "backup", "--yes",
+              "--add-users")
     check_only_the_released_boundary_is_removed(node, clock)

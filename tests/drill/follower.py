@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import invariants
 from contents import SHARDED, describe_difference, group_space, read_items
 from deployment import PATIENCE_S, Finding, wait_until
+from following import if_known
 from harness import Cluster, Node, launch
 from zoned_cluster import EXPLICIT_GROUP, ZonedCluster
 
@@ -30,7 +31,8 @@ class Follower:
         key.write_text(os.urandom(32).hex())
         self.location = (str(cluster.directory / "continuous"), "--key-file", str(key))
         command = [str(cluster.binaries / "multiraftctl"), "backup", "follow", *self.location]
-        self.process = launch([*command, *INTERVALS], cluster.directory / "follower.log", settings)
+        command += [*INTERVALS, *if_known(cluster.binaries, "follow", "--allow-short-keep")]
+        self.process = launch(command, cluster.directory / "follower.log", settings)
         self.newest = self.inspected = time.monotonic()
 
     def require_running(self) -> None:
@@ -78,7 +80,8 @@ class Follower:
         node.bin = self.cluster.binaries
         try:
             node.start().wait_ready()
-            words = ("backup", "restore", *self.location, "--yes", *options)
+            users = if_known(self.cluster.binaries, "restore", "--add-users")
+            words = ("backup", "restore", *self.location, "--yes", *users, *options)
             done = subprocess.run(self.cluster.command_line(node.url, words), text=True,
                                   capture_output=True, timeout=10 * PATIENCE_S, check=False)
             if done.returncode:

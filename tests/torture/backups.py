@@ -9,6 +9,7 @@ import disasters
 from bank import TOTAL, total_at
 from client import Client
 from contents import get_json, read_items, read_ranges
+from following import if_known
 from harness import Cluster, Node, eventually
 from model import Model, Violation, require
 from servers import PATIENCE_S, Servers
@@ -59,7 +60,8 @@ def restore_and_compare(servers: Servers, models: list[Model]) -> None:
         node.bin = servers.programs
         node.start().wait_ready(PATIENCE_S)
         eventually(lambda: read_ranges(node), "the first range", PATIENCE_S)
-        restored = run_backup_verb(servers, node, "restore", "--yes")
+        users = if_known(servers.programs, "restore", "--add-users")
+        restored = run_backup_verb(servers, node, "restore", "--yes", *users)
         require(restored.returncode == 0, restored.stderr)
         rules = "/v1/placement/rules"
         require(get_json(node, rules) == get_json(servers.nodes[0], rules), "it has other rules")

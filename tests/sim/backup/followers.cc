@@ -28,7 +28,7 @@ void FollowerService::run() {
 
 std::string FollowerService::command_line() const {
   const Settings& settings = scene_.settings;
-  std::string line = "backup follow " + Tool::words_for(*site_.location);
+  std::string line = "backup follow " + Tool::words_for(*site_.location) + " --allow-short-keep";
   for (const auto& [option, duration_ns] :
        {std::pair{"every", settings.every_ns}, std::pair{"base-every", settings.base_every_ns},
         std::pair{"groups-every", settings.groups_every_ns}, std::pair{"keep", keep_ns},

@@ -176,8 +176,8 @@ void Histories::check_newest_restore() {
   const Demand demand{.earliest = judge_.demand_at(judge_.claimed_ms()).earliest,
                       .ignores_access = true};
   Tool tool(scene_, target, "the restore");
-  if (tool.run("backup restore " + Tool::words_for(scene_.location()) + " --partial --yes") !=
-      Exit::kOk) {
+  if (tool.run("backup restore " + Tool::words_for(scene_.location()) +
+               " --partial --add-users --yes") != Exit::kOk) {
     return scene_.fail("LOST: the restore of the newest point " + tool.describe_end());
   }
   const Status compared =

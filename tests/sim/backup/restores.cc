@@ -20,7 +20,7 @@ Site add_site(Scene& scene, const std::string& name) {
 
 std::string restore_line(const Location& location, uint64_t at_ms) {
   return "backup restore " + Tool::words_for(location) + " --at " + continuous::time_text(at_ms) +
-         " --partial --yes";
+         " --partial --add-users --yes";
 }
 
 /// The groups that the command has warned of.
@@ -64,7 +64,7 @@ void refresh_twice(Scene& scene, const Site& source) {
     const std::string saved =
         Tool::words_for(scene.location_at(absl::StrCat(source.location->url, "-", night)));
     if (Tool(scene, source, "the script").run("backup save " + saved) != Exit::kOk) return;
-    const std::string line = "backup restore " + saved + " --continue --yes";
+    const std::string line = "backup restore " + saved + " --continue --add-users --yes";
     if (night == 2) return expect_refusal(scene, target, line);
     Tool tool(scene, target, "the script");
     if (tool.run(line) != Exit::kOk) {
@@ -127,7 +127,7 @@ void use_wrong_backup(Scene& scene) {
   switch (scene.random.below(3)) {
     case 0:
       return expect_refusal(scene, scene.production,
-                            "backup restore " + words + " --continue --yes");
+                            "backup restore " + words + " --continue --add-users --yes");
     case 1:
       return expect_refusal(scene, scene.production,
                             "backup rollback " + words + " --at '30s ago' --start '' --yes");
@@ -142,7 +142,7 @@ void use_wrong_key(Scene& scene) {
   const std::string words =
       location.url + (scene.random.chance(0.5) ? " --key-file " + kOtherKeyFile : "");
   const std::vector<std::string> lines = {
-      "backup follow " + words, "backup expire " + words + " --keep 1s --yes",
+      "backup follow " + words, "backup expire " + words + " --keep 1s --allow-short-keep --yes",
       "backup verify " + words, "backup rollback " + words + " --at now --start '' --yes"};
   // The judge notices a file that is written with that key, or removed.
   expect_refusal(scene, scene.production, lines[scene.random.below(lines.size())]);
@@ -162,7 +162,7 @@ void run_expire(Scene& scene, Judge& judge) {
   judge.begin_expiry(keep_ns / kSecond * kSecond);
   const std::optional<Exit> exit =
       tool.run(absl::StrCat("backup expire ", Tool::words_for(scene.location()), " --keep ",
-                            keep_ns / kSecond, "s --yes"));
+                            keep_ns / kSecond, "s --allow-short-keep --yes"));
   judge.end_expiry();
   // A restore that has just taken its hold makes it stop.
   if (exit && exit != Exit::kOk && exit != Exit::kPrecondition && judge.claimed_ms() != 0) {
