@@ -106,6 +106,7 @@ enum class Feature : uint32_t {
   kRisingStores = 7,         ///< A new epoch raises the revisions of stores.
   kRevokingRecoveries = 7,   ///< A recovery revokes the keys of the nodes that it removes.
   kFeedProgress = 7,         ///< Only the consumer of a lost feed clears its alarm.
+  kRegistryLeases = 7,       ///< A node that cannot confirm its registry refuses users.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -18,8 +18,6 @@ namespace {
 constexpr int64_t kOldNodePollNs = 50 * env::kMillisecond;
 /// Includes the time that a node takes to notice the end of its lease, and the drift of its clock.
 constexpr auto kLeaseSeconds = static_cast<uint32_t>(kRegistryLeaseNs / env::kSecond) + 2;
-/// From this version on, every node runs a binary that has the lease.
-constexpr Feature kLeases = Feature::kRevokingRecoveries;
 
 /// One round of questions. It ends when every node has responded, or when its time is up.
 class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound> {
@@ -82,7 +80,8 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
   /// Otherwise their last such renewal needed a contact between one of them and a confirmed node.
   std::optional<uint32_t> seconds_max(const std::vector<NodeId>& nodes) const {
     if (std::ranges::includes(refusing_, nodes)) return 0;
-    if (!has_feature(context_.view()->cluster_version(), kLeases)) return std::nullopt;
+    if (!has_feature(context_.view()->cluster_version(), Feature::kRegistryLeases))
+      return std::nullopt;
     if (2 * nodes.size() > context_.view()->nodes().size()) return std::nullopt;
     uint32_t silent_s = kLeaseSeconds;
     for (const auto& [witness, silences] : confirmed_) {
