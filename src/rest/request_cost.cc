@@ -42,7 +42,7 @@ RequestCost cost_of_request(const Route& route, size_t body_bytes) {
 WaitingRequest::WaitingRequest(const RouteMatch& path, http::RequestHead head,
                                std::string_view body)
     : path_(path), head_(std::move(head)), body_(body) {
-  static_assert(sizeof(void*) != 8 || sizeof(http::RequestHead) == 424,
+  static_assert(sizeof(void*) != 8 || sizeof(http::RequestHead) == 432,
                 "a new field that points into the request must be copied here");
   for (std::string_view* text :
        {&body_, &path_.name, &path_.item, &path_.query, &head_.target, &head_.host,
