@@ -34,6 +34,10 @@ bool has_backup_users(const RegistryView& view) {
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
 }
 
+/// Lost keys have had a fence. A backup then needs the marks of recoveries, by which a restore
+/// tells that it has the empty range.
+bool may_have_lost_keys(const RegistryView& view) { return view.fences().last_token != 0; }
+
 /// True if this field is not zero in some group.
 template <class Field>
 bool any_group_has(const RegistryView& view, Field GroupRecord::*field) {
@@ -47,7 +51,8 @@ uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purp
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view) ||
-       view.epoch() != Epoch() || any_group_has(view, &GroupRecord::is_managed))) {
+       view.epoch() != Epoch() || may_have_lost_keys(view) ||
+       any_group_has(view, &GroupRecord::is_managed))) {
     return kZonesVersion;
   }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
