@@ -45,9 +45,7 @@ class Node {
 
   start() {
     const state = `${this.cluster.folder}/${this.id}`;
-    if (fs.mkdirSync(state, { recursive: true })) {
-      for (const name of ["reserve", "init"]) fs.writeFileSync(`${state}/${name}`, "");
-    }
+    if (fs.mkdirSync(state, { recursive: true })) fs.writeFileSync(`${state}/reserve`, "");
     const log = fs.openSync(`${state}.log`, "a");
     this.process = spawn("setpriv", [
       "--pdeathsig", "KILL", "--", `${BIN}/multiraft`, `-state_dir=${state}`, `-id=${this.id}`,

@@ -116,7 +116,7 @@ class NodeHost {
   /// be used, or the engine has data that does not belong to it; nothing is erased. kUnavailable:
   /// the address cannot be used.
   static Result<std::unique_ptr<NodeHost>> start(Options options, Listener* listener = nullptr);
-  /// Initializes an empty state directory, so that a node that serves other machines may create a
+  /// Initializes an empty state directory, so that a node whose address is not local may create a
   /// cluster there, or `replace_lost_disk` may use it. Call it from a setup command, never at a
   /// regular start: a disk that is not mounted also looks empty. Errors: kConflict: the directory
   /// has the state of a node.

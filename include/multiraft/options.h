@@ -56,9 +56,10 @@ struct Options {
   // -- The cluster.
 
   /// Addresses (HOST:PORT) of nodes to join, tried in turn. If the list is empty and `state_dir` is
-  /// new, the node creates a new cluster; if it serves other machines, that needs NodeHost::init().
-  /// A node that is already a member uses the list only to find the others after all addresses have
-  /// changed, so give all nodes the same list from their second start on.
+  /// new, the node creates a new cluster; that needs NodeHost::init() if `listen` or `advertise`
+  /// has a host other than loopback. A node that is already a member uses the list only to find the
+  /// others after all addresses have changed, so give all nodes the same list from their second
+  /// start on.
   std::vector<std::string> join{};
   /// The group that a new cluster starts with and that a new node joins. With 0, a new cluster
   /// has none, and a new node joins group 1 only if the cluster has it.

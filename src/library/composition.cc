@@ -103,9 +103,14 @@ state_dir::FirstStart first_start(const Options& options) {
   // Such a node has no disk that could be unmounted, and none that could hold the marker.
   if (options.log_in_memory) return state_dir::FirstStart::kHarmless;
   if (options.replace_lost_disk) return state_dir::FirstStart::kReplacesDisk;
-  const bool serves_other_machines = !options.security_dir.empty();
-  return options.join.empty() && serves_other_machines ? state_dir::FirstStart::kCreatesCluster
-                                                       : state_dir::FirstStart::kHarmless;
+  const auto names_a_machine = [](const std::string& text) {
+    const Result<env::Address> address = env::Address::parse(text);
+    return address && env::names_a_machine(address->host);
+  };
+  const bool may_span_machines =
+      names_a_machine(options.listen) || names_a_machine(options.advertise);
+  return options.join.empty() && may_span_machines ? state_dir::FirstStart::kCreatesCluster
+                                                   : state_dir::FirstStart::kHarmless;
 }
 
 Status check(const Options& options) {

@@ -180,10 +180,7 @@ TEST_F(LibraryTest, SecurityDir_AdmitsOnlyNodesThatHaveIt) {
   EXPECT_EQ(NodeHost::start(secure(1)).status().code(), StatusCode::kInvalidArgument);
   ASSERT_THAT(security::create_directory(*env::make_posix_environment(), secure(1).security_dir),
               Succeeds());
-  EXPECT_THAT(NodeHost::start(secure(1)).status().message(), ::testing::HasSubstr("init()"));
-  ASSERT_THAT(NodeHost::init(folder(1)), Succeeds());
   start(1, secure(1));
-  EXPECT_EQ(NodeHost::init(folder(1)).code(), StatusCode::kConflict);
   Options in_memory = secure(2);
   in_memory.state_dir.clear();
   in_memory.log_in_memory = true;

@@ -105,10 +105,16 @@ TEST_F(MisuseTest, AnotherMachine_NeedsSecurityOrInsecure) {
   }
   EXPECT_FALSE(std::filesystem::exists(path("state")));
 
-  Options insecure = options("state");
-  insecure.advertise = "192.0.2.1:7000";
-  insecure.insecure = true;
-  EXPECT_EQ(ready(std::move(insecure))->address(), "192.0.2.1:7000");
+  const auto insecure = [this] {
+    Options made = options("state");
+    made.advertise = "192.0.2.1:7000";
+    made.insecure = true;
+    return made;
+  };
+  EXPECT_THAT(NodeHost::start(insecure()).status().message(), ::testing::HasSubstr("init()"));
+  ASSERT_TRUE(NodeHost::init(path("state")));
+  EXPECT_EQ(ready(insecure())->address(), "192.0.2.1:7000");
+  EXPECT_EQ(NodeHost::init(path("state")).code(), StatusCode::kConflict);
 }
 
 /// Keeps one proposal and one read under way, whatever the answers are, up to a number of errors.

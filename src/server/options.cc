@@ -39,8 +39,8 @@ ABSL_FLAG(std::string, join, "",
           "raft addresses of some nodes of the cluster, comma-separated: to join the cluster, or "
           "to find its nodes again after their addresses have changed");
 ABSL_FLAG(bool, init, false,
-          "initialize an empty -state_dir and exit, so that a node that serves other machines may "
-          "create a cluster there, or -replace_lost_disk may use it");
+          "initialize an empty -state_dir and exit, so that a node whose Raft address is not local "
+          "may create a cluster there, or -replace_lost_disk may use it");
 ABSL_FLAG(bool, replace_lost_disk, false,
           "with -join, after -init: replace the lost disk of the node with this id");
 ABSL_FLAG(std::string, replace_disk, "",
@@ -63,9 +63,10 @@ ABSL_FLAG(bool, force_new_registry, false,
           "only when most voters of group 0 are permanently lost: create group 0 again on this "
           "node alone. Use it once, on the survivor with the longest log of group 0 "
           "(docs/operate/disaster-recovery.md)");
-ABSL_FLAG(bool, bootstrap, false,
-          "create a new cluster on an empty state directory, even if nodes of another cluster "
-          "believe that this node is one of theirs; it does not replace -init");
+ABSL_FLAG(
+    bool, bootstrap, false,
+    "create a new cluster whenever the state directory is empty, even without -init, and even "
+    "if nodes of another cluster believe that this node is one of theirs");
 ABSL_FLAG(uint64_t, initial_group_id, 1,
           "group to create in a new cluster, or to become a member of when joining; 0: create "
           "none, and join group 1 only if the cluster has it");
@@ -560,8 +561,8 @@ std::string help_text() {
   std::string text =
       "multiraft: a replicated key-value store of many Raft groups\n\n"
       "  multiraft -state_dir=DIR -id N [-raft :8080] [-api :9090] [-join HOST:PORT,...]\n\n"
-      "Without -join and with an empty DIR the node creates a new cluster. If the node serves\n"
-      "other machines, first run multiraft -init -state_dir=DIR.\n\n";
+      "Without -join and with an empty DIR the node creates a new cluster. If its Raft address\n"
+      "has a host other than loopback, first run multiraft -init -state_dir=DIR.\n\n";
   for (const std::string name : kFlagNames) {
     // No value of these flags has the same effect as leaving them out.
     const bool has_default = name != "merge" && name != "merge_after_s";

@@ -83,9 +83,7 @@ size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t bu
 }
 
 bool is_beyond_loopback(const env::Address& address) {
-  const bool is_127 = address.host.starts_with("127.") &&
-                      address.host.find_first_not_of("0123456789.") == std::string::npos;
-  return !is_127 && address.host != "localhost" && address.host != "::1";
+  return !env::is_loopback_host(address.host);
 }
 
 }  // namespace multiraft::server

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "env/posix/own_machine.h"
 #include "env/posix/process.h"
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
@@ -43,9 +44,11 @@ CpuSample sample_cpu(const env::Clock& clock) {
 
 state_dir::FirstStart first_start(const ServerOptions& options) {
   if (options.replace_lost_disk) return state_dir::FirstStart::kReplacesDisk;
-  const bool serves_other_machines = !options.security_dir.empty();
-  return options.join.empty() && serves_other_machines ? state_dir::FirstStart::kCreatesCluster
-                                                       : state_dir::FirstStart::kHarmless;
+  const bool may_span_machines =
+      env::names_a_machine(options.raft.host) || env::names_a_machine(options.advertise_raft.host);
+  return options.join.empty() && may_span_machines && !options.bootstrap
+             ? state_dir::FirstStart::kCreatesCluster
+             : state_dir::FirstStart::kHarmless;
 }
 
 class ServerImpl final : public Server {

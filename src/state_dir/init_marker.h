@@ -13,7 +13,7 @@ namespace multiraft::state_dir {
 
 /// What a node would do if its directory belonged to no cluster.
 enum class FirstStart : uint8_t {
-  kHarmless,  ///< It joins, or creates a cluster that only its own machine can use.
+  kHarmless,  ///< It joins, or creates a cluster that cannot span machines, or has -bootstrap.
   kCreatesCluster,
   kReplacesDisk,
 };

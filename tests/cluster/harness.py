@@ -34,7 +34,6 @@ STEADY = (f"-election_ms={STEADY_ELECTION_MS}",)
 NOT_YET = (307, 503, 504)
 
 NOT_A_FOUNDER = re.compile(r"--?(join|force_new_|config)")
-SERVES_OTHERS = re.compile(r"--?(security_dir|insecure)")
 
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S, interval_s=0.02):
@@ -190,7 +189,7 @@ class Node:
         if "-replace_lost_disk" in command:
             return True
         is_founder = not self.join and not (self.state_dir / "node").exists()
-        return is_founder and any(map(SERVES_OTHERS.match, command))
+        return is_founder and self.host not in ("", "127.0.0.1")
 
     def is_alive(self):
         return self.process is not None and self.process.poll() is None

@@ -146,7 +146,6 @@ start_node() {
   local id=$1 join=
   shift
   ((id == 1)) || join="-join 127.0.0.1:8080"
-  [[ $id != 1 || -e node1/node ]] || multiraft -init -state_dir node1 >/dev/null
   run_node "multiraft -state_dir node$id -id $id -raft 127.0.0.1:$((8079 + id)) \
     -api 127.0.0.1:$((9089 + id)) $join $*"
 }

@@ -1,6 +1,8 @@
 """An empty state directory may be a disk that is not mounted, so it creates a cluster or replaces a
 lost disk only after `multiraft -init`."""
 
+import socket
+
 import pytest
 
 from harness import run_to_exit
@@ -8,6 +10,15 @@ from harness import run_to_exit
 
 def init(node):
     return run_to_exit(["-init", f"-state_dir={node.state_dir}"])
+
+
+def first_node(new_cluster):
+    """Its cluster could span machines."""
+    node = new_cluster(security="strict").add(1)
+    node.flags.append(f"-advertise_raft={socket.gethostname()}:{node.raft_port}")
+    node.state_dir.mkdir()  # The harness then adds no -bootstrap.
+    (node.state_dir / "reserve").touch()
+    return node
 
 
 def unmount(node):
@@ -20,23 +31,23 @@ def unmount(node):
 
 
 @pytest.mark.smoke
-def test_SecureFirstNode_WithoutItsDisk_CreatesNoSecondCluster(new_cluster):
-    (node,) = new_cluster(security="strict").start(1)
-    node.write(1, "k", "v")
+def test_FirstNode_WithoutItsDisk_CreatesNoSecondCluster(new_cluster):
+    node = first_node(new_cluster)
+    assert init(node)[0] == 0
+    node.start().wait_ready().write(1, "k", "v")
     disk = unmount(node)
-    for flags in ([], ["-bootstrap"], [f"-restore={disk}"]):
+    for flags in ([], [f"-restore={disk}"]):
         assert node.start(flags).wait_exit() == 3
-    assert node.log_path.read_text().count("first run multiraft -init") == 3
+    assert node.log_path.read_text().count("first run multiraft -init") == 2
     node.state_dir.rmdir()  # It is still empty.
     disk.rename(node.state_dir)
     assert node.start().wait_ready().read(1, "k").text() == "v\n"
 
 
 def test_Init_CannotBeLeftInAUnitOrAConfiguration(new_cluster, tmp_path):
-    node = new_cluster(security="strict").add(1)
-    node.initializes = False
+    node = first_node(new_cluster)
     assert node.start(["-init"]).wait_exit() == 0
-    node.start(["-bootstrap"]).wait_ready().kill()
+    node.start().wait_ready().kill()
     status, said = init(node)
     assert status == 3 and "has the state of a node" in said
 
@@ -46,6 +57,12 @@ def test_Init_CannotBeLeftInAUnitOrAConfiguration(new_cluster, tmp_path):
     node.env["MULTIRAFT_INIT"] = "true"
     assert node.start().wait_exit() == 3
     assert not (disk / "init").exists()
+
+
+def test_Bootstrap_NeedsNoInit(new_cluster):
+    node = first_node(new_cluster)
+    assert node.start().wait_exit() == 3
+    node.start(["-bootstrap"]).wait_ready()
 
 
 def test_ReplaceLostDisk_ActsOnlyOnAnInitializedDirectory(new_cluster):

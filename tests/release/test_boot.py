@@ -14,13 +14,9 @@ dpkg-deb --fsys-tarfile linux-image-*.deb | tar -x --wildcards './boot/vmlinuz-*
 rm linux-image-*.deb
 """
 CHECK = r"""#!/bin/bash -ex
-sudo() {{
-  [ "$1" != -u ] || set -- setpriv --reuid "$2" --regid "$2" --clear-groups "${{@:3}}"
-  "$@"
-}}
+sudo() {{ "$@"; }}
 trap 'journalctl --no-pager -u multiraft' EXIT
 ! systemctl is-active multiraft || exit 1
-{init}
 {start}
 {put}
 test "$({get})" = blue
@@ -54,10 +50,10 @@ StandardOutput=tty
 def test_Node_RunsUnderItsUnit_AndKeepsAKeyOverAnUpgrade(debian12, packages, later_package, folder):
     debian12.install("systemd ./multiraft_*.deb", packages)
     debian12.shell(GET_KERNEL, Sandbox(network="host"))
-    _, init, start, put, get = first_commands()
+    _, start, put, get = first_commands()
     root = debian12.path
     shutil.copytree(later_package, root / "later")
-    (root / "check").write_text(CHECK.format(init=init, start=start, put=put, get=get))
+    (root / "check").write_text(CHECK.format(start=start, put=put, get=get))
     (root / "check").chmod(0o755)
     (root / "etc/systemd/system/check.service").write_text(UNIT)
     run("mke2fs", "-q", "-t", "ext4", "-d", root, folder / "disk", "1500M")

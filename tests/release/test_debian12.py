@@ -6,10 +6,7 @@ from roots import CHECKOUT, Root, Sandbox, first_commands, first_program, run
 
 # Starts the unit's command as its user. The node is killed when the script ends.
 PRELUDE = r"""
-sudo() {
-  [ "$1" != -u ] || set -- setpriv --reuid "$2" --regid "$2" --clear-groups "${@:3}"
-  "$@"
-}
+sudo() { "$@"; }
 systemctl() {
   local command=$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/multiraft.service)
   : >/tmp/log
@@ -27,10 +24,10 @@ def test_Readme_HasTheCommandsThatAreChecked():
 
 
 def test_Package_StoresAKey_AndKeepsItOverAnUpgradeAndAPurge(debian12, packages, later_package):
-    install, init, start, put, get = first_commands()
+    install, start, put, get = first_commands()
     assert install == "sudo apt install ./multiraft_*.deb"
     debian12.install("./multiraft_*.deb", packages)
-    assert debian12.shell("\n".join([PRELUDE, init, start, put, get])).split()[-1] == "blue"
+    assert debian12.shell("\n".join([PRELUDE, start, put, get])).split()[-1] == "blue"
 
     settings = debian12.path / "etc/multiraft/multiraft.conf"
     token = debian12.path / "etc/multiraft/security/admin.token"
@@ -79,7 +76,6 @@ def test_Archive_NeedsNothingButGlibc(packages, folder):
     script = """
         export PATH=/opt/bin MULTIRAFTCTL_SECURITY_DIR=/security
         multiraftctl security init /security
-        multiraft -init -state_dir /state
         multiraft -id 1 -state_dir /state -security_dir /security -workers 1 2>/log &
         until multiraftctl cluster status; do kill -0 $!; done
         multiraftctl put colour blue

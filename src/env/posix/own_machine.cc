@@ -77,4 +77,14 @@ bool is_own_host(const std::string& host) {
          });
 }
 
+bool is_loopback_host(const std::string& host) {
+  const bool is_127 =
+      host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos;
+  return is_127 || host == "localhost" || host == "::1";
+}
+
+bool names_a_machine(const std::string& host) {
+  return !host.empty() && host != "0.0.0.0" && host != "::" && !is_loopback_host(host);
+}
+
 }  // namespace multiraft::env
