@@ -347,7 +347,8 @@ class Keyspace {
   Result<uint64_t> count(const KeySpan& span,
                          Consistency consistency = Consistency::kLinearizable) const;
   /// kUnknownOutcome: some of the keys may be left; repeat the call. With an idempotency key, the
-  /// retry spares new keys in the ranges that have done their part.
+  /// retry spares new keys in the ranges that have done their part. kInvalidArgument: the span has
+  /// no bounds, as from an empty prefix. To delete all keys, start it at `std::string(1, 0)`.
   Status erase_all(const KeySpan& span, const KeyEraseOptions& options = {});
   /// Returns one result for each operation. Those of one key are executed in their order. The
   /// limits of a transaction apply to all of them together. A batch has no idempotency key: if you

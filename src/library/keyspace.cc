@@ -247,6 +247,11 @@ Result<uint64_t> Keyspace::count(const KeySpan& span, Consistency consistency) c
 Status Keyspace::erase_all(const KeySpan& span, const KeyEraseOptions& options) {
   MR_RETURN_IF_ERROR(library::check_token(options.idempotency_key));
   MR_RETURN_IF_ERROR(library::check_span(span));
+  if (span.start.empty() && span.end.empty()) {
+    return library::invalid(
+        "an empty span or prefix would delete all keys; if you mean that, start it at one zero "
+        "byte");
+  }
   if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax) {
     return library::invalid("the start and end of a span may have at most 4 KiB each");
   }

@@ -294,10 +294,12 @@ TEST_F(TransactionTest, Retry_ReturnsTheFirstResult) {
     EXPECT_EQ(keys_.retry(text.substr(0, size)).status().code(), StatusCode::kInvalidArgument);
   }
 
+  EXPECT_EQ(keys_.erase_all(KeySpan::with_prefix("")).code(), StatusCode::kInvalidArgument);
+  const KeySpan all{std::string(1, 0)};
   const KeyEraseOptions once{"erase", value_of(keys_.now())};
-  ASSERT_TRUE(keys_.erase_all({}, once));
+  ASSERT_TRUE(keys_.erase_all(all, once));
   ASSERT_TRUE(keys_.put("later", "1"));
-  ASSERT_TRUE(keys_.erase_all({}, once));
+  ASSERT_TRUE(keys_.erase_all(all, once));
   EXPECT_EQ(value_of(keys_.count({})), 1U);
 
   node_.reset();
