@@ -166,7 +166,7 @@ def test_OrphanedGrants_SurviveNeitherARestoreNorTheUpgrade(new_cluster: Any, tm
 
     target = new_cluster().start(1)[1]
     create_group(target, id=70)
-    ctl(target, "backup", "restore", tmp_path / "backup", "--add-users")
+    ctl(target, "backup", "restore", tmp_path / "backup", "--add-users", "--yes")
     assert grants_of(target, "tenant") == kept
 
     assert old.stop() == 0
