@@ -16,7 +16,7 @@ mr_module(cli COLD
           location.cc follow_command.cc rollback_command.cc at_option.cc restore_points.cc
           location_commands.cc restore_texts.cc
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
-          snapshot_commands.cc snapshot_use.cc option_rules.cc
+          snapshot_commands.cc snapshot_use.cc option_rules.cc copy_journal.cc
           backup_record_commands.cc backup_status.cc
   DEPS mr_responses mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_continuous mr_security mr_env mr_env_posix CLI11::CLI11

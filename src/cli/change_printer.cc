@@ -101,6 +101,7 @@ Status ChangePrinter::open(const Arguments& arguments) {
 /// A program that has so far got only checkpoints may discard everything after the last one when it
 /// restarts. It would lose those changes if the output suddenly continued after them.
 Status ChangePrinter::choose_progress(const Arguments& arguments) {
+  if (file_) journal_.emplace(session_.environment().file_system(), file_->journal_path());
   if (arguments.has("checkpoints-only")) {
     progress_ = Progress::kNever;
     return Status::ok();
@@ -113,9 +114,15 @@ Status ChangePrinter::choose_progress(const Arguments& arguments) {
   return file_ && !file_->has_progress() ? file_->note_progress() : Status::ok();
 }
 
+void ChangePrinter::note_compact() {
+  if (progress_ == Progress::kIfCompact) progress_ = Progress::kAlways;
+  journal_.reset();
+}
+
 /// The old position must not survive, because the output no longer continues it.
 Status ChangePrinter::reset() {
   if (file_) MR_RETURN_IF_ERROR(file_->store(""));
+  if (journal_) MR_RETURN_IF_ERROR(journal_->remove());
   is_in_first_copy_ = true;
   is_consumer_stored_ = false;
   has_printed_changes_ = false;
@@ -125,19 +132,15 @@ Status ChangePrinter::reset() {
 }
 
 Status ChangePrinter::resume(const std::string& position) {
+  if (journal_) MR_RETURN_IF_ERROR(journal_->resume(position));
   print("resume\t" + position, {{"event", "resume"}, {"position", position}});
   flush();
   return Status::ok();
 }
 
 Status ChangePrinter::take(std::span<const backup::KeyChange> changes) {
-  for (const backup::KeyChange& change : changes) {
-    if (session_.shows_tables()) {
-      print(change_line(change), {});
-    } else {
-      print({}, change_item(change));
-    }
-  }
+  if (journal_) MR_RETURN_IF_ERROR(journal_->note(changes));
+  for (const backup::KeyChange& change : changes) print_change(change);
   flush();
   has_printed_changes_ |= !changes.empty();
   if (changes.empty()) exit_if_pipe_closes(0);
@@ -145,10 +148,17 @@ Status ChangePrinter::take(std::span<const backup::KeyChange> changes) {
 }
 
 Status ChangePrinter::checkpoint(const backup::Checkpoint& checkpoint) {
+  const bool has_journal = journal_ && journal_->is_open();
+  if (has_journal) {
+    for (const std::string& key : journal_->doubtful_keys()) {
+      print_change({.kind = backup::KeyChange::Kind::kDelete, .key = key, .etag = "0"});
+    }
+  }
   print("checkpoint\t" + printable(checkpoint.time) + "\t" + printable(checkpoint.position),
         {{"event", "checkpoint"}, {"time", checkpoint.time}, {"position", checkpoint.position}});
   is_in_first_copy_ = false;
-  return store(checkpoint.position);
+  MR_RETURN_IF_ERROR(store(checkpoint.position));
+  return has_journal ? journal_->remove() : Status::ok();
 }
 
 Result<bool> ChangePrinter::keep_progress(const std::string& position) {
@@ -157,7 +167,10 @@ Result<bool> ChangePrinter::keep_progress(const std::string& position) {
   // The position at which a stream begins would save the next run nothing.
   if (progress_ == Progress::kAlways && (has_printed_changes_ || !is_first)) {
     print("progress\t" + printable(position), {{"event", "progress"}, {"position", position}});
+    const bool is_journaled = journal_ && (is_in_first_copy_ || journal_->is_open());
+    if (is_journaled) MR_RETURN_IF_ERROR(journal_->prepare(position));
     MR_RETURN_IF_ERROR(store(position));
+    if (is_journaled) MR_RETURN_IF_ERROR(journal_->begin_at(position));
     return true;
   }
   // A run that finds no position begins a new copy, which needs none of these changes.
@@ -175,6 +188,14 @@ Status ChangePrinter::store(const std::string& position) {
   if (!file_) return Status::ok();
   MR_RETURN_IF_ERROR(await_delivery());
   return file_->store(position);
+}
+
+void ChangePrinter::print_change(const backup::KeyChange& change) {
+  if (session_.shows_tables()) {
+    print(change_line(change), {});
+  } else {
+    print({}, change_item(change));
+  }
 }
 
 /// Each write ends with a line, so that a command that is killed leaves no half of a short one.

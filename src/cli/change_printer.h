@@ -6,6 +6,7 @@
 #include <string>
 
 #include "backup/feed_reader.h"
+#include "cli/copy_journal.h"
 #include "cli/position_file.h"
 #include "cli/session.h"
 
@@ -36,9 +37,7 @@ class ChangePrinter final : public backup::FeedConsumer {
   std::string former_position() const { return file_ ? file_->former_position() : ""; }
   bool is_in_first_copy() const { return is_in_first_copy_; }
 
-  void note_compact() override {
-    if (progress_ == Progress::kIfCompact) progress_ = Progress::kAlways;
-  }
+  void note_compact() override;
   Status reset() override;
   Status resume(const std::string& position) override;
   Status take(std::span<const backup::KeyChange> changes) override;
@@ -51,6 +50,7 @@ class ChangePrinter final : public backup::FeedConsumer {
   enum class Progress : uint8_t { kNever, kIfCompact, kAlways };
 
   Status store(const std::string& position);
+  void print_change(const backup::KeyChange& change);
   void print(const std::string& line, const json::object& item);
   void flush();
 
@@ -58,6 +58,8 @@ class ChangePrinter final : public backup::FeedConsumer {
   int64_t checkpoint_ns_ = 5 * env::kSecond;
   std::string first_position_;
   std::optional<PositionFile> file_;
+  /// Only for an ordinary feed with a position file. A compact one repairs a resumed copy itself.
+  std::optional<CopyJournal> journal_;
   Progress progress_ = Progress::kIfCompact;
   bool is_in_first_copy_ = false;
   bool is_consumer_stored_ = false;

@@ -26,6 +26,8 @@ class PositionFile {
   const std::string& former_position() const { return former_position_; }
   bool has_progress() const { return has_progress_; }
 
+  /// For a CopyJournal.
+  std::string journal_path() const { return path_ + ".copy"; }
   Status note_progress() { return write(path_ + kProgress, ""); }
   /// An empty position makes the next run begin with all keys.
   Status store(const std::string& position) { return write(path_, position); }

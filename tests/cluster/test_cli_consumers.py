@@ -127,6 +127,37 @@ def test_InterruptedRuns_ContinueEachOther(
     assert keys_in(after) == keys - keys_in(before)
 
 
+@pytest.mark.parametrize("work", ["first-copy", "backlog"])
+def test_ProgramThatAppliesEachLine_LosesTheKeysThatWereDeletedBetweenItsRuns(
+        node: Node, start: Start, tmp_path: pathlib.Path, work: str) -> None:
+    name, file = f"eager-{work}", tmp_path / "position"
+    words = ("feed", "read", name, "--position-file", file)
+    ctl(node, "feed", "create", name, f"{name}/")
+    if work == "backlog":
+        reader = start([node], *words)
+        catch_up(reader, file)
+        kill(reader)
+    keys = fill(node, f"{name}/", 4000, "v" * 1000)
+    lines: Lines = []
+    deleted = set()
+    for _ in range(2):
+        reader = start([node], *words)
+        lines += lines_until(reader, "put")
+        with pytest.raises(subprocess.TimeoutExpired):
+            reader.wait(1.1)  # The pipe is full, and positions are offered once per second.
+        lines += lines_until(reader, "progress")
+        lines += lines_until(reader, "put")  # The stored position does not cover this key.
+        kill(reader)
+        deleted.add(lines[-1][1])
+        ctl(node, "del", lines[-1][1])
+
+    lines += catch_up(start([node], *words), file)
+    last_lines = {line[1]: line[0] for line in lines if line[0] in ("put", "delete")}
+    assert last_lines == {key: "delete" if key in deleted else "put" for key in keys}
+    assert sorted(line[1] for line in lines if line[0] == "delete") == sorted(deleted)
+    eventually(lambda: not (tmp_path / "position.copy").exists(), "the journal is removed")
+
+
 def test_BacklogOfLargeBatches_HasPositionsBetweenThem(node: Node, start: Start) -> None:
     ctl(node, "feed", "create", "batches", "batches/")
     position = lines_until(start([node], "feed", "read", "batches"), "checkpoint")[-1][2]

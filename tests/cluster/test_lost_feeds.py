@@ -28,7 +28,7 @@ def start() -> Iterator[Start]:
 
 
 def lose(node: Node, name: str) -> None:
-    for _ in range(5):
+    for _ in range(8):
         put(node, f"{name}/large", os.urandom(400_000))
     wait_lost(node, name)
     assert node.ask("DELETE", f"/v1/kv/{name}/large").status == 204
