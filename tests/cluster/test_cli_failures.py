@@ -56,7 +56,7 @@ def run(command, *answers, first="", out=subprocess.PIPE, group="1", lines=0):
             requests.append(self)
             self.wfile.write(next(left, NO_ANSWER).encode())
 
-        do_PUT = do_POST = do_DELETE = do_GET
+        do_PUT = do_POST = do_PATCH = do_DELETE = do_GET
 
     with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -135,8 +135,23 @@ def test_ExitStatus_FollowsTheAnswer():
 
 @pytest.mark.parametrize("command", ["group create 7 1", "group delete 7 --yes"])
 def test_LongTimeout_AsksForNoLongerWaitThanServersAllow(command):
-    _, (request,) = run(f"--timeout 1000 {command}", answer(200))
-    assert request.path.endswith("?wait=300000ms")
+    _, requests = run(f"--timeout 1000 {command}", answer(200), answer(200))
+    assert requests[-1].path.endswith("?wait=300000ms")
+
+
+def test_GroupDelete_SparesALaterGroupWithTheNumber():
+    answers = answer(200, etag="a"), answer(202), problem(412, "precondition_failed")
+    done, requests = run("group delete 7 --yes", *answers)
+    assert (done.returncode, requests[-1].headers["If-Match"]) == (0, '"a"')
+
+
+def test_GroupSet_ChecksTheQuotaAgain_IfTheStoreHasChanged():
+    small = answer(200, etag="a", etcd={"quota_bytes": 1 << 30})
+    grown = answer(200, etag="b", etcd={"quota_bytes": 8 << 30, "used_bytes": 3 << 30})
+    unmet = problem(412, "precondition_failed")
+    done, requests = run("group set 7 --quota-bytes 2GiB", small, unmet, grown)
+    assert [request.headers["If-Match"] for request in requests] == [None, '"a"', None]
+    assert done.returncode == USAGE and "the store uses" in done.stderr
 
 
 def test_AnswerOfAProxy_IsNotBelieved():
@@ -176,7 +191,7 @@ def test_Switch_WithAValue_IsObeyedOrRefused():
         done, requests = run(f"group delete 7 --yes={value}")
         assert done.returncode == USAGE, value
         assert all(request.command == "GET" for request in requests)
-    assert run("group delete 7 --yes=true", answer(200))[0].returncode == 0
+    assert run("group delete 7 --yes=true", answer(200), answer(200))[0].returncode == 0
 
 
 def test_Write_PassesOverAnEndpointThatHangs():
