@@ -314,6 +314,7 @@ def test_RegistryHasMissedAMoveToTheLostNodes_TheKeysAreServedAgain(new_cluster,
         node.stop()
     five = lose_the_registry_too(cluster)
     recover(five, "--lost", "3,4")
+    ctl(five, "fence", "lift", "lost", "--accept-loss")
     put(five, "/v1/kv/a", b"new")
     assert 5 not in voters or value(five, "/v1/kv/z") == b"old"
 
