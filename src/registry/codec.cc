@@ -38,6 +38,14 @@ bool has_backup_users(const RegistryView& view) {
 /// tells that it has the empty range.
 bool may_have_lost_keys(const RegistryView& view) { return view.fences().last_token != 0; }
 
+/// A restore needs the marks to tell that its backup was saved after the loss of a range.
+bool has_marks(const RecoveryMarks& marks) {
+  std::string bytes;
+  ByteWriter out(bytes);
+  marks.write(out);
+  return bytes.find_first_not_of('\0') != std::string::npos;
+}
+
 /// True if this field is not zero in some group.
 template <class Field>
 bool any_group_has(const RegistryView& view, Field GroupRecord::*field) {
@@ -46,7 +54,8 @@ bool any_group_has(const RegistryView& view, Field GroupRecord::*field) {
   return found;
 }
 
-uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
+uint32_t version_to_write(const RegistryView& view, const RecoveryMarks& marks,
+                          RegistryWriter::Purpose purpose) {
   if (!has_feature(view.cluster_version(), Feature::kRanges)) return kOldestVersion;
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
@@ -58,7 +67,7 @@ uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purp
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        any_group_has(view, &GroupRecord::voters_to_regain) || !view.keys()->revoked.empty() ||
-       !view.keys()->pending.empty())) {
+       !view.keys()->pending.empty() || has_marks(marks))) {
     return kSectionsVersion;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -272,7 +281,7 @@ bool sensible(const GroupRecord& group, uint32_t next_serial) {
 
 RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose purpose)
     : view_(std::move(view)),
-      version_(version_to_write(*view_, purpose)),
+      version_(version_to_write(*view_, *view_->recovery_marks_, purpose)),
       groups_(view_->groups()),
       lacks_bare_epoch_(purpose == Purpose::kBackup && view_->epoch() != Epoch()),
       lacks_history_(purpose == Purpose::kSnapshot && has_history_section(*view_)),
