@@ -78,7 +78,7 @@ def test_RevokedToken_IsSavedWithinSeconds_AndManyTokensCostFewSets(
 
     eventually(is_saved, "a set before the next round for groups", 30, interval_s=0.5)
     follower.kill()
-    assert tokens_of(restored(new_cluster, location), "ada") == [kept]
+    assert tokens_of(restored(new_cluster, location, "--add-users"), "ada") == [kept]
     assert len(sets(tmp_path / "backup")) < 8
 
 

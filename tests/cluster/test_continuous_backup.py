@@ -94,7 +94,7 @@ def test_GroupsAndUsers_ReturnToTheirOwnTime_WhichIsStated(new_cluster, node, lo
     eventually(has_newer_groups, "the groups are saved again", interval_s=0.2)
     for options, value, has_user in (("--at", early), "old", False), ((), "new", True):
         target = one_node(new_cluster)
-        said = location.run(target, "restore", "--yes", *options).stderr
+        said = location.run(target, "restore", "--add-users", "--yes", *options).stderr
         assert "keys are restored as they were at" in said and "as they were between" in said
         assert values_of(read_items(target, group_space(7))) == {"k": value}
         assert ("ada" in ctl(target, "user", "list")) == has_user
