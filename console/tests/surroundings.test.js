@@ -96,7 +96,7 @@ describe("surroundings", () => {
   });
 
   test("the proxy of a node that is down is named, and events continue", async (context) => {
-    const other = await Cluster.start(1);
+    const other = await Cluster.start(1, { flags: ["-allowed_hosts=kv.example.com"] });
     context.after(() => other.close());
     const [target] = other.nodes;
     const tab = await openBelowPath(context, { target });
