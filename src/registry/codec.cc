@@ -488,8 +488,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
     return corrupt("malformed epoch, fences or checks of backups");
   }
   if (!in.complete()) return corrupt("its length is wrong");
-  if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&
-      version != version_to_write(view, RegistryWriter::Purpose::kBackup)) {
+  if (version !=
+          version_to_write(view, *view.recovery_marks_, RegistryWriter::Purpose::kSnapshot) &&
+      version != version_to_write(view, *view.recovery_marks_, RegistryWriter::Purpose::kBackup)) {
     return corrupt("another version than its cluster has");
   }
   if (!ranges_fit(view)) return corrupt("ranges that overlap");
