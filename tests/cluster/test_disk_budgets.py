@@ -85,15 +85,15 @@ def test_ShortDisk_IsReportedWithItsFeeds_BeforeOneIsDropped(new_cluster: NewClu
     with last_has_a_small_disk(cluster, 1) as node:
         start_feed(node, "orders")
         assert "disk_short" not in problems(node)
-        ballast = leave_free(node, 215)
+        ballast = leave_free(node, 190)  # Space is short below 160 MiB.
         eventually(lambda: problems(node).get("disk_short", "").endswith(": orders"), "a notice")
         assert get_json(node, "/v1/health")["status"] == "ok"
-        for _ in range(13):
-            put(node, "orders", os.urandom(MIB))  # A short disk has room for 10 MiB.
+        overwrite(node, "orders", 7 * 1024)  # A short disk has room for 10 MiB.
         eventually(lambda: node.request("GET", "/v1/health").json()["status"] == "degraded",
                    "health warns")
         assert list(problems(node)) == ["disk_short"] and dropped(cluster, "space") == 0
-        leave_free(node, 120, "more")
+        leave_free(node, 110, "more")
+        overwrite(node, "orders", 5 * 1024)
         wait_lost(node, "orders")
         ballast.unlink()
         (node.state_dir / "more").unlink()
