@@ -266,8 +266,10 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
                          "are any) and then the cluster. Its process will exit.")) {
     return Exit::kUsage;
   }
+  const std::vector<std::string> witnesses = witnesses_of_removal(session, node, known.response);
   const Exit exit = change(session, arguments, "DELETE", node_target(arguments));
-  if (exit != Exit::kOk || !keeps_access || arguments.has("no-wait")) return exit;
+  if (exit != Exit::kOk || arguments.has("no-wait")) return exit;
+  if (!keeps_access) return witnesses.empty() ? exit : confirm_removal(session, witnesses);
   return session.fail(Exit::kUnhealthy, "node " + node +
                                             " has left the cluster, but its machine has access "
                                             "until you erase its secrets or run security rotate");

@@ -2,14 +2,17 @@
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/limits.h"
 #include "base/returned_rights.h"
 #include "cli/input.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
+#include "client/endpoint.h"
 #include "security/trust_records.h"
 
 namespace multiraft::cli {
@@ -63,24 +66,27 @@ Exit run_security_revocations(Session& session, const Arguments&) {
                            session.get(kRevocationsPath), "revocations");
 }
 
-}  // namespace
+bool is_secure(Session& session) {
+  const std::string mode = text_in(session.peek("/v1/auth/whoami"), "security");
+  return mode == "strict" || mode == "permissive";
+}
 
-Exit conclude_withdrawal(Session& session, Exit exit) {
-  UnconfirmedNodes nodes = session.take_unconfirmed();
-  if (exit != Exit::kOk || nodes.list.empty()) return exit;
-  if (nodes.seconds_max != 0U) {
-    // A node that was merely slow has confirmed by now, or knows that it is behind.
-    client::Request request = make_request("GET", kConfirmationTarget);
-    request.retry = false;
-    const auto again = session.client().call(std::move(request));
-    if (again && again->status == 200) nodes = UnconfirmedNodes::of(*again);
-    if (nodes.list.empty()) return exit;
-  }
+/// Empty if the node does not tell, for example because the caller is no admin.
+std::optional<UnconfirmedNodes> ask_for_confirmations(client::Client& client) {
+  client::Request request = make_request("GET", kConfirmationTarget);
+  request.retry = false;
+  const auto response = client.call(std::move(request));
+  if (!response || response->status != 200) return std::nullopt;
+  return UnconfirmedNodes::of(*response);
+}
+
+Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes) {
+  if (nodes.list.empty()) return Exit::kOk;
   const std::string start =
       "the change is committed, but these nodes have not confirmed it: " + nodes.list + ". ";
   if (nodes.seconds_max == 0U) {
     session.complain(start + "They refuse all users until they have caught up");
-    return exit;
+    return Exit::kOk;
   }
   const std::string until =
       nodes.seconds_max ? "for up to " + std::to_string(*nodes.seconds_max) + " more seconds"
@@ -90,9 +96,51 @@ Exit conclude_withdrawal(Session& session, Exit exit) {
                                             ". To check again, run multiraftctl security confirm");
 }
 
+}  // namespace
+
+Exit conclude_withdrawal(Session& session, Exit exit) {
+  UnconfirmedNodes nodes = session.take_unconfirmed();
+  if (exit != Exit::kOk || nodes.list.empty()) return exit;
+  if (nodes.seconds_max != 0U) {
+    // A node that was merely slow has confirmed by now, or knows that it is behind.
+    nodes = ask_for_confirmations(session.client()).value_or(nodes);
+  }
+  return report_unconfirmed(session, nodes);
+}
+
+std::vector<std::string> witnesses_of_removal(Session& session, const std::string& node,
+                                              const client::Response& described) {
+  if (described.field("Multiraft-Served-By") != node || !is_secure(session)) return {};
+  std::vector<std::string> addresses;
+  const json::value nodes = session.peek("/v1/nodes");
+  for (const json::value& other : list_in(nodes, "nodes")) {
+    const json::value* id = find_field(other, "id");
+    if (id == nullptr || json::serialize(*id) == node) continue;
+    // An address without a host is on the machine that has responded.
+    const std::string address = text_in(other, "api_address");
+    const std::string host = described.endpoint.substr(0, described.endpoint.rfind(':'));
+    addresses.push_back(address.starts_with(':') ? host + address : address);
+  }
+  return addresses;
+}
+
+Exit confirm_removal(Session& session, const std::vector<std::string>& witnesses) {
+  for (const std::string& witness : witnesses) {
+    Result<env::Address> address = client::parse_endpoint(witness);
+    if (!address) continue;
+    const auto client = session.client_for(std::move(*address), session.options().client);
+    if (const auto nodes = ask_for_confirmations(*client)) {
+      return report_unconfirmed(session, *nodes);
+    }
+  }
+  return session.fail(Exit::kUnhealthy,
+                      "the change is committed, but the removed node cannot tell whether the "
+                      "others refuse its key. To check that, run multiraftctl security confirm as "
+                      "an admin on another node");
+}
+
 bool explain_certificate_of_removed_node(Session& session, const std::string& node) {
-  const std::string mode = text_in(session.peek("/v1/auth/whoami"), "security");
-  if (mode != "strict" && mode != "permissive") return false;
+  if (!is_secure(session)) return false;
   const json::value table = session.peek(kRevocationsPath);
   for (const json::value& keys : list_in(table, "nodes")) {
     const json::value* is_revoked = find_field(keys, "revoked_on_removal");

@@ -43,19 +43,22 @@ Judgement PeerJudge::operator()(X509* leaf, STACK_OF(X509) * others) const {
     judgement.why = std::move(found.why);
     return judgement;
   }
+  // Nodes keep their connections when a certificate is renewed, so those must outlive the old one.
+  std::optional<int64_t> end;
   if (found.kind != PeerKind::kNode) {
+    end = valid_until(leaf);
     trust->client_expiries().observe(leaf, trust->clock().wall_ns() / env::kSecond);
   }
   judgement.peer.is_node = found.kind == PeerKind::kNode;
   judgement.peer.is_store_client = found.kind == PeerKind::kStoreClient;
   judgement.peer.user = found.user;
   judgement.peer.fingerprint = found.keys.front();
-  judgement.check = std::make_shared<PeerCheck>(*this, std::move(found));
+  judgement.check = std::make_shared<PeerCheck>(*this, std::move(found), end);
   return judgement;
 }
 
-PeerCheck::PeerCheck(PeerJudge judge, Identification peer)
-    : judge_(std::move(judge)), peer_(std::move(peer)) {}
+PeerCheck::PeerCheck(PeerJudge judge, Identification peer, std::optional<int64_t> valid_until)
+    : judge_(std::move(judge)), peer_(std::move(peer)), valid_until_(valid_until) {}
 
 void PeerCheck::refresh() {
   const bool is_in_doubt = peer_.kind == PeerKind::kStoreClient && judge_.trust->is_unwatched();
@@ -75,6 +78,9 @@ void PeerCheck::refresh() {
 }
 
 Status PeerCheck::check() {
+  if (valid_until_ && judge_.trust->clock().wall_ns() / env::kSecond > *valid_until_) {
+    return {StatusCode::kIoError, "its certificate has expired"};
+  }
   refresh();
   if (!ends_at_ || judge_.trust->clock().now() < *ends_at_) return Status::ok();
   return {StatusCode::kIoError, "its certificate is no longer accepted: " + objection_};

@@ -56,7 +56,8 @@ struct PeerJudge {
 /// Belongs to one connection. While the trust does not change, a call takes no lock.
 class PeerCheck {
  public:
-  PeerCheck(PeerJudge judge, Identification peer);
+  /// The connection ends after `valid_until`, in seconds since 1970, if there is one.
+  PeerCheck(PeerJudge judge, Identification peer, std::optional<int64_t> valid_until);
 
   /// An error means that the connection must carry no more data.
   Status check();
@@ -70,6 +71,7 @@ class PeerCheck {
 
   const PeerJudge judge_;
   const Identification peer_;
+  const std::optional<int64_t> valid_until_;
   uint64_t generation_ = 0;
   bool is_outdated_ = false;
   std::string objection_;

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import http.client
 import signal
+import ssl
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -11,7 +12,7 @@ from typing import Any
 import pytest
 
 from certificates import Pair
-from credentials import Company, connect
+from credentials import Company, api_identity, connect
 from degraded_states import STATES, Site, problem_codes, stalled_worker
 from harness import STEADY, eventually
 from stores import b64, etcd_host
@@ -271,6 +272,31 @@ def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -
     assert "have not confirmed it: 3" in said
     third.start().wait_ready()
     assert company.ctl("security", "confirm") == ""
+
+
+def test_NodeThatHandlesItsOwnRemoval_LeavesTheConfirmationToAnother(new_cluster: Any) -> None:
+    company = Company(new_cluster(flags=[*STEADY, "-workers=1"], security="strict"))
+    nodes = [company.start_node(node_id) for node_id in range(1, 6)]
+    company.cluster.wait_formed()
+    company.ctl("--endpoints", nodes[4].url, "node", "remove", 5, "--yes")
+    nodes[2].kill()
+    said = company.ctl("--endpoints", nodes[3].url, "node", "remove", 4, "--yes", "--force",
+                       status=8)
+    assert "have not confirmed it: 3" in said
+
+
+def test_Connection_EndsWhenItsCertificateExpires(new_cluster: Any) -> None:
+    company = Company(new_cluster(flags=["-workers=1"], security="strict"))
+    node = company.start_node(1)
+    began = time.monotonic()
+    brief = Pair("admin", company.users, days=4 / 86_400)
+    with contextlib.closing(connect(node.address, node.api_port, brief)) as connection:
+        open_watch(connection, "/v1/groups/1/watch")
+        connection.sock.settimeout(30)
+        with contextlib.suppress(ConnectionError, ssl.SSLError):
+            while connection.sock.recv(1_000):
+                assert time.monotonic() < began + 30
+    assert api_identity(node, brief) is None
 
 
 @pytest.mark.long

@@ -67,8 +67,8 @@ def test_Recovery_RevokesLostKeys_ButNotThatOfASurvivor(company):
     eventually(lambda: not raft_admits(node, own), "the key is refused")
     assert lost.start().wait_exit() == 4
     lost.wait_logged("recovered without it")
-    lost.flags.append("-force_new_cluster")
-    assert lost.start().wait_ready().read(1, "key").body == b"value\n"
+    lost.join = None
+    assert lost.start(["-force_new_cluster"]).wait_ready().read(1, "key").body == b"value\n"
     assert revoked(lost) == {shared.fingerprint}
 
 
