@@ -83,5 +83,5 @@ def test_ReplaceLostDisk_ActsOnlyOnAnInitializedDirectory(new_cluster):
     three.kill()
     disk = three.state_dir.rename(f"{three.state_dir}.new")
     assert three.start().wait_exit() == 3
-    disk.rename(three.state_dir)
+    three.state_dir = disk
     assert three.start().wait_ready().read(1, "k").text() == "v\n"
