@@ -475,7 +475,10 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
   const bool wanted_again = !member->leaving;
   const bool voter = member->voter;
   // Losing its last range does not remove a node from the cluster; only explicit groups count.
-  const bool node_stays = member->node_stays || found->range;
+  // Neither does losing the replica of a replaced disk, whose successor is a member by then.
+  const bool has_successor = has_feature(view_->cluster_version(), Feature::kGrowingGroups) &&
+                             found->member_on(c.replica.node()) != nullptr;
+  const bool node_stays = member->node_stays || found->range || has_successor;
   if (wanted_again && !serials_left(1)) return serials_used_up();
   GroupRecord group = *found;
   std::erase_if(group.members, [&](const MemberRecord& m) { return m.replica == c.replica; });

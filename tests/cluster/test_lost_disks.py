@@ -56,3 +56,19 @@ def test_DisksThatAreReallyLost_AreReplacedWithARecovery(new_cluster, names_the_
         ctl(cluster[1], "unsafe", "recover", "--lost", "5", "--keep-nodes", "--yes")
     five.wait_ready()
     assert cluster[3].read(7, "k").text() == "v\n"
+
+
+def test_NodeWithoutExplicitGroups_StaysAMember_WhenItsDiskIsReplaced(new_cluster):
+    cluster = new_cluster(flags=["-initial_group_id=0"])
+    for node_id in (1, 2, 3):
+        cluster.add(node_id, cluster.nodes.get(1)).start().wait_ready()
+    cluster.wait_registry(3)
+    cluster[3].kill()
+    cluster[3].state_dir.rename(f"{cluster[3].state_dir}.lost")
+    cluster[3].start(["-replace_lost_disk"])
+    eventually(
+        lambda: any("group 0: remove node 3" in node.log_path.read_text() for node in cluster),
+        "the replica of the lost disk is removed",
+    )
+    cluster.wait_registry(3)
+    cluster[3].wait_ready()
