@@ -97,7 +97,7 @@ def test_BadFileAtStart_IsStatus2_WithFileAndCause(tmp_path):
     expired = Pair("a.example", root, days=-1)
     server_only = Pair("a.example", root, usages=BOTH_USAGES[:1])
     cases = [
-        ({}, "ca.crt has the CA .root.* -peer_names"),
+        ({}, "ca.crt has the CA .*root.* -peer_names"),
         ({"tls.key": other.key_pem}, "tls.key does not match"),
         ({"tls.crt": expired.pem, "tls.key": expired.key_pem}, "tls.crt has expired"),
         ({"tls.crt": other.pem, "tls.key": other.key_pem}, "tls.crt .* not in ca.crt"),
