@@ -266,10 +266,15 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
                          "are any) and then the cluster. Its process will exit.")) {
     return Exit::kUsage;
   }
-  const std::vector<std::string> witnesses = witnesses_of_removal(session, node, known.response);
+  const bool can_confirm = avoid_removed_node(session, node, known.response);
   const Exit exit = change(session, arguments, "DELETE", node_target(arguments));
   if (exit != Exit::kOk || arguments.has("no-wait")) return exit;
-  if (!keeps_access) return witnesses.empty() ? exit : confirm_removal(session, witnesses);
+  if (!keeps_access && can_confirm) return exit;
+  if (!keeps_access) {
+    return session.fail(Exit::kUnhealthy,
+                        "the change is committed, but the removed node cannot tell whether the "
+                        "others refuse its key. Run multiraftctl security confirm on another node");
+  }
   return session.fail(Exit::kUnhealthy, "node " + node +
                                             " has left the cluster, but its machine has access "
                                             "until you erase its secrets or run security rotate");

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "base/limits.h"
 #include "base/returned_rights.h"
@@ -108,35 +107,30 @@ Exit conclude_withdrawal(Session& session, Exit exit) {
   return report_unconfirmed(session, nodes);
 }
 
-std::vector<std::string> witnesses_of_removal(Session& session, const std::string& node,
-                                              const client::Response& described) {
-  if (described.field("Multiraft-Served-By") != node || !is_secure(session)) return {};
-  std::vector<std::string> addresses;
+bool avoid_removed_node(Session& session, const std::string& node,
+                        const client::Response& response) {
+  if (response.field("Multiraft-Served-By") != node || !is_secure(session)) return true;
   const json::value nodes = session.peek("/v1/nodes");
   for (const json::value& other : list_in(nodes, "nodes")) {
     const json::value* id = find_field(other, "id");
-    if (id == nullptr || json::serialize(*id) == node) continue;
+    if (id == nullptr || json::serialize(*id) == node || text_in(other, "state") == "dead")
+      continue;
+    std::string endpoint = text_in(other, "api_address");
     // An address without a host is on the machine that has responded.
-    const std::string address = text_in(other, "api_address");
-    const std::string host = described.endpoint.substr(0, described.endpoint.rfind(':'));
-    addresses.push_back(address.starts_with(':') ? host + address : address);
-  }
-  return addresses;
-}
-
-Exit confirm_removal(Session& session, const std::vector<std::string>& witnesses) {
-  for (const std::string& witness : witnesses) {
-    Result<env::Address> address = client::parse_endpoint(witness);
+    if (endpoint.starts_with(':')) {
+      endpoint.insert(0, response.endpoint.substr(0, response.endpoint.rfind(':')));
+    }
+    Result<env::Address> address = client::parse_endpoint(endpoint);
     if (!address) continue;
-    const auto client = session.client_for(std::move(*address), session.options().client);
-    if (const auto nodes = ask_for_confirmations(*client)) {
-      return report_unconfirmed(session, *nodes);
+    auto client = session.client_for(std::move(*address), session.options().client);
+    client::Request probe = make_request("GET", "/v1/auth/whoami");
+    probe.retry = false;
+    if (const auto probed = client->call(std::move(probe)); probed && probed->status == 200) {
+      session.continue_with(std::move(client));
+      return true;
     }
   }
-  return session.fail(Exit::kUnhealthy,
-                      "the change is committed, but the removed node cannot tell whether the "
-                      "others refuse its key. To check that, run multiraftctl security confirm as "
-                      "an admin on another node");
+  return false;
 }
 
 bool explain_certificate_of_removed_node(Session& session, const std::string& node) {

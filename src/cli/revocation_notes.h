@@ -2,7 +2,6 @@
 // What other commands tell the user about revocations.
 
 #include <string>
-#include <vector>
 
 #include "cli/session.h"
 
@@ -11,13 +10,11 @@ namespace multiraft::cli {
 /// Returns the exit status of a command that has ended with `exit`. If it has withdrawn access that
 /// some node may still give, says so and returns Exit::kUnhealthy.
 Exit conclude_withdrawal(Session& session, Exit exit);
-/// A node that handles its own removal exits without waiting for confirmations. Call this with the
-/// response that has described `node`, before the removal. Returns the API addresses of the nodes
-/// to ask instead, or none if that is not needed.
-std::vector<std::string> witnesses_of_removal(Session& session, const std::string& node,
-                                              const client::Response& described);
-/// Asks one of them, and returns the exit status as conclude_withdrawal() does.
-Exit confirm_removal(Session& session, const std::vector<std::string>& witnesses);
+/// A node that is removed from a secure cluster cannot collect confirmations, because the others
+/// refuse its key. So if `node` itself has sent `response`, this moves the session to another node.
+/// Returns false if none of them responds.
+bool avoid_removed_node(Session& session, const std::string& node,
+                        const client::Response& response);
 /// Says whether removing this node revokes its certificate, and returns true if the node is known
 /// to keep its access. Silent if security is off.
 bool explain_certificate_of_removed_node(Session& session, const std::string& node);

@@ -78,6 +78,8 @@ class Session {
   /// A client that uses only this address, with the time limits of `limits`.
   std::unique_ptr<client::Client> client_for(env::Address address,
                                              const client::Options& limits) const;
+  /// Replaces client() by one from client_for().
+  void continue_with(std::unique_ptr<client::Client> client) { client_ = std::move(client); }
   /// For a lasting load that any node can serve: continues at a random endpoint.
   void spread_load();
 
