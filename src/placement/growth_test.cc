@@ -15,7 +15,7 @@ using ::testing::Contains;
 using ::testing::Field;
 using ::testing::IsEmpty;
 
-constexpr GroupId kStore{7};
+constexpr GroupId kGrowingStore{7};
 
 /// A range and a managed group on node 1. Node 2 has just joined.
 class Growth : public ::testing::Test {
@@ -24,8 +24,8 @@ class Growth : public ::testing::Test {
     cluster_.add_node(1);
     cluster_.add_node(2);
     cluster_.add_range(0, {1}, 1);
-    cluster_.add_range(kStore, {1}, 0);
-    cluster_.change_range(kStore, [](Range& group, Load&) {
+    cluster_.add_range(kGrowingStore, {1}, 0);
+    cluster_.change_range(kGrowingStore, [](Range& group, Load&) {
       group.target_voters = 3;
       group.is_managed = true;
     });
@@ -44,7 +44,7 @@ class Growth : public ::testing::Test {
   void expect_both(const std::string& expected) {
     cluster_.settle();
     EXPECT_EQ(members(range_id(0)), expected);
-    EXPECT_EQ(members(kStore), expected);
+    EXPECT_EQ(members(kGrowingStore), expected);
   }
 
   SmallCluster cluster_{{.skips_two_voters = true, .merge_tiny = true}};

@@ -132,15 +132,18 @@ TEST_F(SingleVoter, Bytes_AreGolden_AndSnapshotsAndBackupsHaveTheMark) {
 }
 
 TEST_F(SingleVoter, RangesWithTheSameVoterAndLearner_CanBeMerged) {
-  constexpr GroupId kLeft = kFirstRangeGroup;
+  constexpr GroupId kLeftRange = kFirstRangeGroup;
   run(EnableRanges{{NodeId(1)}});
-  add_learner(kLeft.value);
-  apply_(ReserveSplit{
-      kLeft, 1, Term(1), {apply_.replica(kLeft.value, 1)}, {apply_.replica(kLeft.value, 2)}});
-  const GroupId right = apply_.group(kLeft.value).range->offspring;
-  run(SplitDone{kLeft, right, "m", 2});
-  ASSERT_TRUE(apply_(MergeRanges{kLeft}).is_ok());
-  EXPECT_EQ(apply_.group(kLeft.value).range->merge->phase, MergeRecord::Phase::kDeciding);
+  add_learner(kLeftRange.value);
+  apply_(ReserveSplit{kLeftRange,
+                      1,
+                      Term(1),
+                      {apply_.replica(kLeftRange.value, 1)},
+                      {apply_.replica(kLeftRange.value, 2)}});
+  const GroupId right = apply_.group(kLeftRange.value).range->offspring;
+  run(SplitDone{kLeftRange, right, "m", 2});
+  ASSERT_TRUE(apply_(MergeRanges{kLeftRange}).is_ok());
+  EXPECT_EQ(apply_.group(kLeftRange.value).range->merge->phase, MergeRecord::Phase::kDeciding);
 }
 
 }  // namespace
