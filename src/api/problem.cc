@@ -6,6 +6,7 @@
 
 #include "api/group_id.h"
 #include "base/limits.h"
+#include "base/lost_keys.h"
 #include "http/uri.h"
 
 namespace multiraft::api {
@@ -281,6 +282,8 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
     problem.title = "The request was applied, but its response is no longer kept";
     problem.retryable = false;
     problem.was_applied = true;
+  } else if (error.reason == service::kFenced && error.detail.starts_with(kLostKeysText)) {
+    problem.retryable = false;
   }
   problem.leader = leader;
   problem.members = error.members;

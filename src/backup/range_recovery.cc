@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/range_groups.h"
+#include "multiraft/client.h"
 
 namespace multiraft::backup {
 
@@ -24,6 +25,33 @@ bool has_range_recovery(const registry::RegistryView& before, const registry::Re
     is_found = after.group(range) == nullptr && is_recovered(range);
   }
   return is_found;
+}
+
+Status check_no_lost_keys(const std::string& name, const registry::RegistryView& saved,
+                          const std::vector<registry::RestoreSpan>& spans) {
+  std::string keys;
+  for (const registry::FenceRecord& fence : saved.fences().fences) {
+    const auto is_met = [&](const auto& span) { return fence.overlaps(span.start, span.end); };
+    if (!fence.is_loss() || std::ranges::none_of(spans, is_met)) continue;
+    if (!keys.empty()) {
+      keys += ", and others";
+      break;
+    }
+    keys = "from \"" + client::percent_encode(fence.start) + "\" to " +
+           (fence.end.empty() ? "the end" : "\"" + client::percent_encode(fence.end) + "\"");
+  }
+  if (keys.empty()) return Status::ok();
+  return {StatusCode::kConflict, name + " lacks the keys " + keys +
+                                     ", because they had lost their last copy when it was saved"};
+}
+
+Status refuse_lost_keys(const std::string& name, const registry::RegistryView& saved,
+                        const std::vector<registry::RestoreSpan>& spans) {
+  Status checked = check_no_lost_keys(name, saved, spans);
+  if (checked) return checked;
+  return {checked.code(), checked.message() +
+                              ". Nothing was changed. Use a backup or a time from before the loss, "
+                              "or add --partial to accept that these keys are missing"};
 }
 
 }  // namespace multiraft::backup

@@ -15,6 +15,7 @@
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
 #include "registry/types.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
@@ -23,6 +24,23 @@ namespace json = boost::json;
 
 constexpr int64_t kTurnPollNs = 500 * env::kMillisecond;
 constexpr size_t kGroupsAtOnce = 100;
+
+/// False also if the cluster does not answer. Health then still reports the keys.
+bool keeps_keys_closed(client::Client& client, const std::vector<registry::RestoreSpan>& spans) {
+  client::Request once{"GET", "/v1/fences", {}, {}, {}};
+  once.retry = false;
+  const auto response = client.call(std::move(once));
+  if (!response || response->status != 200) return false;
+  const json::value document = responses::parse_json(response->body);
+  for (const json::value& each : responses::list_in(document, "fences")) {
+    const registry::FenceRecord fence{.start = responses::bytes_in(each, "start"),
+                                      .end = responses::bytes_in(each, "end"),
+                                      .holder = responses::text_in(each, "holder")};
+    const auto is_met = [&](const auto& span) { return fence.overlaps(span.start, span.end); };
+    if (fence.is_loss() && std::ranges::any_of(spans, is_met)) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -58,6 +76,13 @@ Status Restorer::run() {
   const Status restored = restore(former);
   options_.progress("");
   if (restored) warn_of_expired_keys();
+  if (restored &&
+      keeps_keys_closed(*direct_client_, is_part() ? scope_.spans : std::vector<Span>(1))) {
+    options_.warn(
+        "lost keys stay closed, because this backup is from another cluster or from after their "
+        "loss. See multiraftctl fence list; fence lift ID --accept-loss opens them as they are "
+        "now");
+  }
   if (!restored && !withdraw(restored)) {
     options_.warn(journal_.is_recorded()
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
@@ -107,6 +132,10 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   // A restore that is already recorded has passed these checks, and has loaded keys since.
   if (!is_resumed()) {
     MR_RETURN_IF_ERROR(check_has_keys(former));
+    if (!options_.accepts_partial) {
+      MR_RETURN_IF_ERROR(refuse_lost_keys(options_.source->describe(), former,
+                                          is_part() ? scope_.spans : std::vector<Span>(1)));
+    }
     MR_RETURN_IF_ERROR(check_obstacles(former));
     MR_RETURN_IF_ERROR(check_target());
   }

@@ -78,6 +78,23 @@ Result<Archive> Saver::run() {
   }
   MR_RETURN_IF_ERROR(save_groups(registry));
   if (options_.saves_ranges && registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_keyspace());
+  // A range that the saved registry does not know may be the empty one that has replaced a lost
+  // one.
+  const auto is_new = [&](const ArchiveFile& file) { return !registry.group(file.group); };
+  if (has_feature(registry.cluster_version(), Feature::kAcceptedLosses) &&
+      std::ranges::any_of(archive_.files, is_new)) {
+    StateReader now;
+    const Result<bool> is_read = fetcher_->fetch({registry::kRegistryGroup, ""}, now);
+    if (!is_read) return is_read.status();
+    const auto is_new_loss = [&](const registry::FenceRecord& fence) {
+      return fence.is_loss() && !registry.fences().find(fence.id);
+    };
+    if (*is_read && std::ranges::any_of(now.registry().fences().fences, is_new_loss)) {
+      return Status(
+          StatusCode::kUnavailable,
+          "keys have lost their last copy while the backup was being saved: save it again");
+    }
+  }
   MR_RETURN_IF_ERROR(clients_.check_running());
   if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "backup/archive.h"
+#include "backup/range_recovery.h"
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
@@ -65,6 +66,14 @@ backup::Progress progress_of(Session& session) {
 
 backup::Clients clients_of(Session& session) {
   return {session.environment(), session.access(), session.options().client};
+}
+
+/// Says so if the backup lacks keys that were closed as lost.
+bool report_lost_keys(Session& session, backup::Source& source) {
+  const Result<registry::RegistryView> saved = source.read_registry();
+  const Status whole = saved ? backup::check_no_lost_keys(source.describe(), *saved) : Status::ok();
+  if (!whole) session.complain(whole.message() + ". Keep a backup from before the loss");
+  return !whole;
 }
 
 json::object describe(const backup::ArchiveFile& file) {
@@ -153,7 +162,9 @@ Exit run_save(Session& session, const Arguments& arguments) {
                      "their earlier values. The oldest are:" +
                      keys);
   }
-  return saved->is_partial() ? Exit::kUnhealthy : Exit::kOk;
+  const auto source = backup::open_archive(**files);
+  const bool lacks_keys = source && report_lost_keys(session, **source);
+  return saved->is_partial() || lacks_keys ? Exit::kUnhealthy : Exit::kOk;
 }
 
 Exit run_inspect(Session& session, const Arguments& arguments) {
@@ -203,7 +214,8 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   show(session, archive, std::move(files));
   // A storage that fails says nothing about the files.
   if (exit == Exit::kOk || !damage.empty()) report_verified(session, archive, damage);
-  return exit == Exit::kOk && archive.is_partial() ? Exit::kUnhealthy : exit;
+  if (exit != Exit::kOk) return exit;
+  return report_lost_keys(session, **source) || archive.is_partial() ? Exit::kUnhealthy : exit;
 }
 
 /// Reads --only, --start and --end. Returns what is wrong, or nothing.

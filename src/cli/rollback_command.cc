@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "backup/answers.h"
+#include "backup/range_recovery.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
@@ -255,6 +256,15 @@ Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpell
                                                  " is a partial backup that may lack the last "
                                                  "transactions. To use it anyway, add --partial");
   }
+  // The copy that a rollback saves has no registry, and never has keys that were closed.
+  const std::vector<backup::ArchiveFile>& files = point.source->archive().files;
+  if (!arguments.has("partial") && !files.empty() && files.front().name == backup::kRegistryFile) {
+    const Result<registry::RegistryView> saved = point.source->read_registry();
+    if (!saved) return explain_backup_error(session, saved.status());
+    const Status whole = backup::refuse_lost_keys(point.source->describe(), *saved,
+                                                  {{request.span.start, request.span.end}});
+    if (!whole) return explain_backup_error(session, whole);
+  }
 
   options->existing = spelling.existing;
   options->is_continuous = !point.at.empty();
@@ -316,7 +326,8 @@ Command rollback_command() {
            {"include-expired", "", "also bring back keys that have expired since that time"},
            {"allow-empty", "", "delete all these keys if the backup has none of them"},
            {"other-cluster", "", "accept a backup of another cluster or epoch"},
-           {"partial", "", "accept a partial backup that may lack the last transactions"},
+           {"partial", "",
+            "accept a partial backup that may lack lost keys or the last transactions"},
            {"continue", "", "take over the fence of an interrupted rollback, to finish or undo it"},
            {"dry-run", "", "list the keys that would change, but fence and change nothing"},
            {"yes", "", "do not ask for confirmation"}})),

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/lost_keys.h"
 #include "client/endpoint.h"
 #include "client/fields.h"
 #include "client/problem.h"
@@ -50,12 +51,18 @@ bool is_long_work(const Request& request) {
 
 bool asks_for_later(int status) { return status == 408 || status == 429 || status == 503; }
 
+/// Such keys stay closed until an operator acts.
+bool is_about_lost_keys(const Response& response) {
+  return problem_code(response) == "fenced" &&
+         response.body.find(kLostKeysText) != std::string::npos;
+}
+
 policy::Refusal facts_of(const Request& request, const Response& response) {
   return {.status = response.status,
           .code = problem_code(response),
           .outcome = problem_outcome(response),
           .is_write = !changes_nothing(request),
-          .may_retry = request.retry};
+          .may_retry = request.retry && !is_about_lost_keys(response)};
 }
 
 bool is_proxy_failure(const Response& response) {

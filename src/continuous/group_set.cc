@@ -87,6 +87,7 @@ Result<GroupPlanner::Probe> GroupSet::probe(const std::string& registry_director
   if (then) probe.saved_access = then->access_digest;
   const auto id_of = [](const auto& entry) { return entry.first; };
   probe.has_registry_changed = !then || then->access_digest != now.access_digest ||
+                               then->losses != now.losses ||
                                !std::ranges::equal(then->groups, now.groups, {}, id_of, id_of);
   std::vector<const registry::GroupRecord*> groups;
   for (const auto& [id, group] : now.groups) {

@@ -9,6 +9,9 @@ namespace multiraft::continuous {
 
 RegistrySummary::RegistrySummary(const registry::RegistryView& view)
     : access_digest(registry::access_digest(view)) {
+  for (const registry::FenceRecord& fence : view.fences().fences) {
+    if (fence.is_loss()) losses.insert(fence.id);
+  }
   for (const registry::GroupRecord* group : view.groups()) {
     if (group->id != registry::kRegistryGroup && !group->range) groups.emplace(group->id, *group);
   }

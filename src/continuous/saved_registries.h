@@ -18,6 +18,7 @@ struct RegistrySummary {
   explicit RegistrySummary(const registry::RegistryView& view);
 
   uint64_t access_digest = 0;
+  std::set<uint64_t> losses;                        ///< The ids of the fences around lost keys.
   std::map<GroupId, registry::GroupRecord> groups;  ///< The explicit groups and stores.
 };
 

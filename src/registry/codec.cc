@@ -34,12 +34,22 @@ bool has_backup_users(const RegistryView& view) {
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
 }
 
-/// Lost keys have had a fence. A backup then needs the marks of recoveries, by which a restore
-/// tells that it has the empty range.
-bool may_have_lost_keys(const RegistryView& view) { return view.fences().last_token != 0; }
+/// A backup has only these fences, so that a restore knows which keys it lacks.
+FenceTable losses_of(const RegistryView& view) {
+  FenceTable losses{view.fences().fences};
+  std::erase_if(losses.fences, [](const FenceRecord& fence) { return !fence.is_loss(); });
+  if (!losses.fences.empty()) losses.last_token = losses.fences.back().token;
+  return losses;
+}
 
-/// A restore needs the marks to tell that its backup was saved after the loss of a range.
-bool has_marks(const RecoveryMarks& marks) {
+bool has_history_to_save(const RegistryView& view) {
+  return view.epoch() != Epoch() || view.fences().loss_count() > 0;
+}
+
+/// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
+/// of 0.5.0 compute the version themselves, and do not count the marks.
+bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
+  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
   std::string bytes;
   ByteWriter out(bytes);
   marks.write(out);
@@ -60,14 +70,13 @@ uint32_t version_to_write(const RegistryView& view, const RecoveryMarks& marks,
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view) ||
-       view.epoch() != Epoch() || may_have_lost_keys(view) ||
-       any_group_has(view, &GroupRecord::is_managed))) {
+       has_history_to_save(view) || any_group_has(view, &GroupRecord::is_managed))) {
     return kZonesVersion;
   }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        any_group_has(view, &GroupRecord::voters_to_regain) || !view.keys()->revoked.empty() ||
-       !view.keys()->pending.empty() || has_marks(marks))) {
+       !view.keys()->pending.empty() || needs_marks(view, marks))) {
     return kSectionsVersion;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
@@ -283,7 +292,7 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
     : view_(std::move(view)),
       version_(version_to_write(*view_, *view_->recovery_marks_, purpose)),
       groups_(view_->groups()),
-      lacks_bare_epoch_(purpose == Purpose::kBackup && view_->epoch() != Epoch()),
+      lacks_bare_epoch_(purpose == Purpose::kBackup && has_history_to_save(*view_)),
       lacks_history_(purpose == Purpose::kSnapshot && has_history_section(*view_)),
       lacks_details_(lacks_history_ ||
                      (purpose == Purpose::kSnapshot &&
@@ -338,7 +347,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
   if (std::exchange(lacks_bare_epoch_, false)) {
-    io(FeedTable(), BackupTable(), view_->epoch(), /*is_written=*/false, FenceTable());
+    io(FeedTable(), BackupTable(), view_->epoch(), /*is_written=*/false, losses_of(*view_));
   }
   if (std::exchange(lacks_feeds_, false)) io(*view_->feeds());
   if (std::exchange(lacks_backups_, false)) io(*view_->backups());

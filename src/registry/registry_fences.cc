@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/lost_keys.h"
 #include "base/utf8.h"
 #include "registry/fence.h"
 #include "registry/registry.h"
@@ -71,7 +72,8 @@ void add_loss_fence(FenceTable& table, std::string start, std::string end, uint6
        .phase = FencePhase::kAll,
        .is_enforced = true,
        .note =
-           "These keys have lost their last copy. Restore a backup from before the loss with "
+           std::string(kLostKeysText) +
+           " Restore a backup from before the loss with "
            "multiraftctl backup restore DIR --start KEY --end KEY, or open them as they are with "
            "multiraftctl fence lift " +
            std::to_string(token) + " --accept-loss",
@@ -267,8 +269,16 @@ void Registry::close_lost_keys(const std::string& start, const std::string& end,
 void Registry::open_restored_keys(const RestoreRecord& restore) {
   FenceTable table = view_->fences();
   // A backup that this cluster has saved after a loss has the empty range.
-  const uint64_t saved_ms =
-      restore.source.cluster == view_->cluster() ? restore.source.taken_ms : 0;
+  uint64_t saved_ms = restore.source.taken_ms;
+  if (restore.source.cluster != view_->cluster()) {
+    // Another cluster has had these keys only if this one was restored from it before the loss.
+    const auto origin = std::ranges::find_if(view_->restores(), [&](const RestoreRecord& each) {
+      return each.is_full() && each.state == RestoreState::kFinished &&
+             each.source.cluster == restore.source.cluster;
+    });
+    if (origin == view_->restores().end()) return;
+    saved_ms = origin->started_ms;
+  }
   if (restore.is_full()) table.open_lost_keys({}, {}, saved_ms);
   for (const RestoreSpan& span : restore.scope.spans) {
     table.open_lost_keys(span.start, span.end, saved_ms);

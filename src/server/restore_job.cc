@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/range_recovery.h"
 #include "backup/restore.h"
 #include "backup/source_check.h"
 #include "client/access.h"
@@ -59,6 +60,12 @@ Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
       backup::check_user_choice(backup::count_credentials(backup::access_of(*former)),
                                 permissions_of(adds_users), kUserFlags);
   if (!chosen) return {StatusCode::kConflict, "-restore: " + chosen.message()};
+  if (const Status lost = backup::check_no_lost_keys(directory, *former); !lost) {
+    return {StatusCode::kConflict,
+            "-restore: " + lost.message() +
+                ". Use an earlier backup, or start without -restore and run multiraftctl backup "
+                "restore --partial"};
+  }
   const auto is_whole = [](const backup::StateSummary& file) {
     const auto& store = file.header.store;
     return !store || (!store->restoring && store->settings.port != 0);

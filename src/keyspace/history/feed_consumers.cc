@@ -6,10 +6,12 @@
 #include <memory>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_restarts.h"
 #include "keyspace/history/feeds.h"
+#include "service/administration.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
@@ -118,6 +120,32 @@ void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string 
                  if (!found.is_ok() || !found.value().health.is_lost) return done(std::move(found));
                  check_pins(ranges, caller, found.value(), std::move(done));
                });
+}
+
+/// A first copy would show keys that are closed as lost as absent, and a consumer would then delete
+/// what may be their last copy. A backup records the loss instead.
+void check_first_copy(RangeCaller& ranges, const Caller& caller, const std::string& name,
+                      Callback<void(service::Refusal)> done) {
+  if (!has_feature(ranges.peers.cluster_version(), Feature::kAcceptedLosses) ||
+      (name.starts_with("backup-") && service::acts_as_backup(caller, /*claims_it=*/true))) {
+    return done(std::nullopt);
+  }
+  ranges.service.administration().list_fences([&ranges, caller, name, done = std::move(done)](
+                                                  service::Reply<service::FenceList> list) mutable {
+    if (!list.is_ok()) return done(list.error());
+    if (list.value().table.loss_count() == 0) return done(std::nullopt);
+    look_up_feed(
+        ranges, caller, name, auth::Role::kAdmin,
+        [table = list.value().table, done = std::move(done)](Routed<FoundFeed> found) mutable {
+          if (!found.is_ok()) return done(found.error());
+          const registry::FeedRecord& feed = found.value().record;
+          for (const registry::FenceRecord& fence : table.fences) {
+            if (!fence.is_loss() || !fence.overlaps(feed.start, feed.end)) continue;
+            return done(service::Error{StatusCode::kUnavailable, fence.note, {}, service::kFenced});
+          }
+          done(std::nullopt);
+        });
+  });
 }
 
 class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
@@ -255,12 +283,21 @@ void claim_feed(RangeCaller& ranges, const Caller& caller, const registry::FeedR
 
 void Feeds::open(const Caller& caller, std::string name, FeedOpening opening,
                  Router::Done<FeedSession> done) {
-  std::make_shared<FeedOpener>(ranges_, caller, std::move(name), opening, std::move(done))
-      ->look_up();
+  auto begin = [&ranges = ranges_, caller, name, opening,
+                done = std::move(done)](service::Refusal refused) mutable {
+    if (refused) return done({{*refused}});
+    std::make_shared<FeedOpener>(ranges, caller, std::move(name), opening, std::move(done))
+        ->look_up();
+  };
+  if (opening.has_position) return begin(std::nullopt);
+  // A consumer may discard its keys as soon as it has the session.
+  check_first_copy(ranges_, caller, name, std::move(begin));
 }
 
 void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Task wake,
                  Router::Done<FeedStream> done) {
+  const auto lacks_keys = [](const auto& part) { return is_uncopied(part.second); };
+  const bool is_first_copy = reading.from.empty() || std::ranges::any_of(reading.from, lacks_keys);
   auto watch = [&ranges = ranges_, &watches = watches_, caller, reading = std::move(reading),
                 wake = std::move(wake),
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
@@ -296,7 +333,16 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
     };
     watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
   };
-  look_up_for_reading(ranges_, caller, std::move(name), std::move(watch));
+  auto check = [&ranges = ranges_, caller, name, is_first_copy,
+                watch = std::move(watch)](Routed<FoundFeed> found) mutable {
+    if (!is_first_copy || !found.is_ok() || found.value().health.is_lost) return watch(found);
+    check_first_copy(ranges, caller, name,
+                     [found, watch = std::move(watch)](service::Refusal refused) mutable {
+                       if (refused) found.result = *refused;
+                       watch(found);
+                     });
+  };
+  look_up_for_reading(ranges_, caller, std::move(name), std::move(check));
 }
 
 void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
