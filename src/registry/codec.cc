@@ -10,6 +10,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "registry/rules.h"
+#include "registry/saved_history.h"
 
 namespace multiraft::registry {
 namespace {
@@ -32,28 +33,6 @@ bool has_labels(const NodeRecord& node) { return !node.labels.all().empty(); }
 bool has_backup_users(const RegistryView& view) {
   return std::ranges::any_of(view.users()->users(),
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
-}
-
-/// A backup has only these fences, so that a restore knows which keys it lacks.
-FenceTable losses_of(const RegistryView& view) {
-  FenceTable losses{view.fences().fences};
-  std::erase_if(losses.fences, [](const FenceRecord& fence) { return !fence.is_loss(); });
-  if (!losses.fences.empty()) losses.last_token = losses.fences.back().token;
-  return losses;
-}
-
-bool has_history_to_save(const RegistryView& view) {
-  return view.epoch() != Epoch() || view.fences().loss_count() > 0;
-}
-
-/// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
-/// of 0.5.0 compute the version themselves, and do not count the marks.
-bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
-  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
-  std::string bytes;
-  ByteWriter out(bytes);
-  marks.write(out);
-  return bytes.find_first_not_of('\0') != std::string::npos;
 }
 
 /// True if this field is not zero in some group.
