@@ -456,6 +456,31 @@ TEST_F(KeyspaceTest, KeysOnDisk_AreSplitBySize_AndSurviveARestart) {
   EXPECT_EQ(value_of(start(options(1)).count({})), 40U);
 }
 
+TEST_F(KeyspaceTest, LostKeys_AreClosedUntilTheLossIsAccepted) {
+  Keyspace first = start_in_memory(1);
+  start_in_memory(2);
+  start_in_memory(3);
+  const GroupId range = value_of(first.ranges()).front().group;
+  ASSERT_TRUE(comes_true([&] {
+    const auto status = nodes_[0]->group_status(range);
+    return status && std::ranges::count(status->members, true, &GroupMember::voter) == 3;
+  }));
+  value_of(start(options(4)).put("a", "lost"));
+  ASSERT_THAT(nodes_[3]->groups(), ElementsAre(GroupId(1)));
+  for (const size_t index : {3, 2, 1, 0}) nodes_[index].reset();
+
+  Options alone = options(4);
+  alone.force_new_cluster = true;
+  Keyspace keys = start(std::move(alone));
+  const Status closed = keys.get("a").status();
+  EXPECT_EQ(closed.code(), StatusCode::kUnavailable);
+  EXPECT_THAT(closed.message(), HasSubstr("lost their last copy"));
+  ASSERT_TRUE(nodes_[3]->unsafe_accept_lost_keys().is_ok());
+  EXPECT_EQ(value_of(keys.count({})), 0U);
+  value_of(keys.put("a", "new"));
+  EXPECT_TRUE(nodes_[3]->unsafe_accept_lost_keys().is_ok());
+}
+
 TEST_F(KeyspaceTest, KeyWithATimeToLive_Expires) {
   Keyspace keys = start_in_memory(1);
   const std::unique_ptr<KeyWatch> watch = value_of(keys.watch(KeySpan::with_prefix("lease/")));

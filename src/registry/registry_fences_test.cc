@@ -3,6 +3,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
@@ -75,7 +76,8 @@ TEST_F(RegistryFences, LostKeys_CannotBeTakenOver_AndOutlastAnAbandonedRestore) 
   EXPECT_EQ(step(Step::kChange, "other", FencePhase::kAll, "lost-keys"),
             RegistryCode::kFenceTakenOver);
   EXPECT_EQ(create("other", "x", "y"), RegistryCode::kFenceOverlaps);
-  UpdateRestore restore{.run = 10, .source = {ClusterId(5), 1, 1}, .scope = {{}, {{"m", ""}}}};
+  UpdateRestore restore{
+      .run = 10, .source = {apply_.view().cluster(), 1, 1}, .scope = {{}, {{"m", ""}}}};
   ASSERT_TRUE(apply_(restore).changed);
   ASSERT_TRUE(apply_(UpdateRestore{UpdateRestore::Action::kAbandon, 10}).changed);
   EXPECT_EQ(apply_.view().fences().loss_count(), 1U);
@@ -83,6 +85,47 @@ TEST_F(RegistryFences, LostKeys_CannotBeTakenOver_AndOutlastAnAbandonedRestore) 
   ASSERT_TRUE(apply_(restore).changed);
   ASSERT_TRUE(apply_(UpdateRestore{UpdateRestore::Action::kFinish, 20}).changed);
   EXPECT_EQ(apply_.view().fences().loss_count(), 0U);
+}
+
+TEST_F(RegistryFences, LostKeys_AreOpenedByAnotherCluster_OnlyIfThisOneCameFromItBeforeTheLoss) {
+  using Action = UpdateRestore::Action;
+  apply_ = {};
+  apply_(testing::bootstrap());
+  uint64_t run = 0;
+  const auto restore = [&](uint64_t cluster, uint64_t now_ms) {
+    const ClusterId source(apply_.view().cluster().value + cluster);
+    UpdateRestore begin{.run = run + 10, .previous_run = run, .source = {source, 1, 0}};
+    begin.now_ms = now_ms;
+    run = begin.run;
+    EXPECT_TRUE(apply_(begin).changed);
+    EXPECT_TRUE(apply_(UpdateRestore{Action::kFinish, run}).changed);
+    return apply_.view().fences().loss_count();
+  };
+  restore(1, 50);
+  ASSERT_TRUE(apply_(FillGap{"m", "", {}, 0, {}, {NodeId(1)}, /*emptied_ms=*/100}).is_ok());
+  EXPECT_EQ(restore(2, 150), 1U);
+  EXPECT_EQ(restore(2, 160), 1U);
+  EXPECT_EQ(restore(1, 170), 0U);
+}
+
+TEST_F(RegistryFences, Backup_HasOnlyTheFencesAroundLostKeys) {
+  ASSERT_TRUE(apply_(FillGap{"m", "", {}, 0, {}, {NodeId(1)}, /*emptied_ms=*/100}).is_ok());
+  std::string bytes;
+  RegistryWriter(apply_.registry.share(), RegistryWriter::Purpose::kBackup).next(SIZE_MAX, bytes);
+  const Result<RegistryView> saved = RegistryReader::read(bytes);
+  ASSERT_TRUE(saved.is_ok()) << saved.status().to_string();
+  EXPECT_EQ(saved->fences().fences, std::vector{*apply_.view().fences().held_by(kLossHolder)});
+}
+
+TEST_F(RegistryFences, BackupAfterARecovery_KeepsItsFormatBelowClusterVersion7) {
+  for (const uint32_t version : {6U, 7U}) {
+    apply_ = {};
+    apply_(testing::bootstrap(1, 1, {1, version}));
+    ASSERT_TRUE(apply_(RecoverGroups{{{GroupId(1), apply_.replica(1, 1)}}}).changed);
+    std::string bytes;
+    RegistryWriter(apply_.registry.share(), RegistryWriter::Purpose::kBackup).next(SIZE_MAX, bytes);
+    EXPECT_EQ(bytes[0] >= 6, version == 7);
+  }
 }
 
 TEST_F(RegistryFences, DelayedCreation_DoesNotBringBackALiftedFence) {

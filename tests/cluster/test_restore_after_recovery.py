@@ -50,7 +50,7 @@ def test_LostRange_ComesBackFromBeforeTheRecovery(
 
         printed = re.findall(r"--at (\S+Z)", eventually(recover, "the recovery"))[0]
         location.next_point(node)
-        ctl(node, "backup", "save", tmp_path / "late")
+        ctl(node, "backup", "save", tmp_path / "late", status=8)
         assert "after a recovery" in ctl(node, "backup", "restore", tmp_path / "late", *SPAN,
                                          status=3)
         late = location.run(node, "restore", *SPAN, "--at", "now", status=3)
