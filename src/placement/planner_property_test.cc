@@ -127,7 +127,8 @@ void check_and_finish(SmallCluster& cluster, const Rule& rule, const Action& act
       action.kind == ActionKind::kTransferLeader || action.reason == Reason::kBalance ||
       action.reason == Reason::kHotNode || action.reason == Reason::kFullDisk;
   const Voters voters_after = voters_of(cluster, after);
-  if (action.kind == ActionKind::kChangeRole && voters_before.staying == 0) {
+  if (action.kind == ActionKind::kChangeRole && voters_before.staying == 0 &&
+      !cluster.nodes().at(action.to).leaving) {
     // The range has a voter too many until the registry has removed those that leave.
     RC_ASSERT(voters_after.staying == 1U);
   } else {

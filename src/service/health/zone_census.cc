@@ -7,7 +7,6 @@
 
 #include "base/cluster_version.h"
 #include "placement/choice.h"
-#include "registry/single_voter.h"
 #include "registry/targets.h"
 #include "service/health/names.h"
 
@@ -104,8 +103,10 @@ void ZoneCensus::check_layout(const registry::GroupRecord& group, const GroupRep
   }
   Remedy remedy = Remedy::kAutomatic;
   if (!later.empty() && reach == Reach::kDoesNotSpread) remedy = Remedy::kChangeRule;
+  // Placement keeps the number of a group's voters, and the zones may not fit more than three.
+  const bool is_spread = group.is_managed && intended.size() == kZonesNeeded;
   const bool is_chosen_by_operator =
-      !rule && !registry::is_left_to_cluster(group) && group.id != registry::kRegistryGroup;
+      !rule && !group.is_automatic && !is_spread && group.id != registry::kRegistryGroup;
   if (!later.empty() && is_chosen_by_operator) remedy = Remedy::kSetMembers;
   Exposed& exposed = exposed_[{later.empty() ? today : later, remedy}];
   add_group(exposed.groups, group);
@@ -213,8 +214,8 @@ Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed
   const std::string members = remedy == Remedy::kSetMembers ? better_members(*exposed.first) : "";
   if (!members.empty()) {
     problem.advice =
-        "The cluster moves members that an operator has named only with -repair_groups. "
-        "Otherwise change one group at a time, starting with";
+        "The cluster keeps the number of a group's voters, and moves named members only with "
+        "-repair_groups. Change one group at a time, starting with";
     problem.command = "multiraftctl -g " + exposed.groups.first() + " member set " + members;
   } else if (remedy == Remedy::kChangeRule) {
     problem.advice = "Rule " + rule_of(view, *exposed.first)->id +
