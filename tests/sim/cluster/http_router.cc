@@ -286,7 +286,7 @@ void HttpRouter::erase(Caller caller, const std::string& start, const std::strin
   send<keyspace::EraseAnswer>(
       {Needs::Role::kWriter, {{start, end}}},
       {.method = "DELETE",
-       .target = "/v1/kv?" + (bounds.empty() ? "prefix=" : bounds.substr(1)),
+       .target = "/v1/kv?" + (bounds.empty() ? "start=%00" : bounds.substr(1)),
        .headers = idempotency_headers(caller, token)},
       take, std::move(done));
 }
