@@ -1,7 +1,7 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
          memory/memory_environment.h peer.h whole_file.h yield_cpu.h external_sorter.h unnamed_file.h
-         check_close.h file_identity.h inherit_owner.h
+         check_close.h file_identity.h inherit_owner.h host_text.h
   SOURCES address.cc blocking_pool.cc event_history.cc executor.cc external_sorter.cc file_system.cc
           unnamed_file.cc memory/memory_environment.cc memory/memory_file_system.cc
           # These three do nothing for a simulated file.

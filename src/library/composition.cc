@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "cluster/lifecycle/version_hold.h"
+#include "env/host_text.h"
 #include "env/posix/own_machine.h"
 #include "env/posix/process.h"
 #include "kv/command.h"

@@ -182,6 +182,15 @@ int check_configuration(const CommandLine& line, env::Environment& env) {
   flush_log();
   if (!read) std::fprintf(stderr, "multiraft: %s\n", read.message().c_str());
   if (!is_valid) return as_int(ExitStatus::kUsage);
+  // This is no failure, because settings are often checked before the disk is prepared. The
+  // directory of the first release has only "kv" to show that it is in use.
+  const Status initialized = check_initialized(options, env.file_system());
+  const Result<bool> has_keys = env.file_system().exists(options.state_dir + "/kv");
+  if (initialized.code() == StatusCode::kConflict && has_keys && !*has_keys) {
+    std::printf("the configuration is valid, but the node would not start yet: %s\n",
+                initialized.message().c_str());
+    return 0;
+  }
   std::puts("the configuration is valid");
   return 0;
 }

@@ -3,10 +3,12 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "env/host_text.h"
 #include "env/posix/own_machine.h"
 #include "env/posix/process.h"
 #include "node/machine_check.h"
 #include "server/memory_plan.h"
+#include "state_dir/init_marker.h"
 
 namespace multiraft::server {
 namespace {
@@ -59,11 +61,25 @@ Status check_reach(const ServerOptions& flags, env::Environment& env) {
   return node::check_single_machine(env, check);
 }
 
+Status check_initialized(const ServerOptions& flags, env::FileSystem& fs) {
+  using enum state_dir::FirstStart;
+  const bool may_span_machines =
+      env::names_a_machine(flags.raft.host) || env::names_a_machine(flags.advertise_raft.host);
+  const bool needs_marker = flags.join.empty() && may_span_machines && !flags.bootstrap;
+  const state_dir::FirstStart start = flags.replace_lost_disk ? kReplacesDisk
+                                      : needs_marker          ? kCreatesCluster
+                                                              : kHarmless;
+  return state_dir::check_init_marker(fs, flags.state_dir, start,
+                                      "run multiraft -init -state_dir=" + flags.state_dir);
+}
+
 std::vector<std::string> host_names(const ServerOptions& flags) {
   std::vector<std::string> hosts = flags.allowed_hosts;
   // Other nodes use the host of the Raft port if the API is advertised without one.
   hosts.insert(hosts.end(), {flags.advertise_raft.host, flags.advertise_api.host,
                              flags.advertise_etcd, flags.api.host, flags.etcd, env::host_name()});
+  // A secure node that accepts all names does not wait for the resolver.
+  if (unknown_hosts(flags) != http::UnknownHosts::kAllowed) hosts.push_back(env::full_host_name());
   return hosts;
 }
 

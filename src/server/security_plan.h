@@ -29,6 +29,8 @@ env::Reach reach_of(const ServerOptions& flags);
 /// kInvalidArgument if the node serves only its own machine, but its flags or its state directory
 /// name another one. Writes nothing.
 Status check_reach(const ServerOptions& flags, env::Environment& env);
+/// kConflict if the node needs -init before it can start. Writes nothing.
+Status check_initialized(const ServerOptions& flags, env::FileSystem& fs);
 
 /// The host names that all ports accept, and what they do about others.
 std::vector<std::string> host_names(const ServerOptions& flags);

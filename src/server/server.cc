@@ -6,7 +6,6 @@
 #include <string_view>
 #include <vector>
 
-#include "env/posix/own_machine.h"
 #include "env/posix/process.h"
 #include "host/node_host.h"
 #include "kv/kv_engine.h"
@@ -40,15 +39,6 @@ namespace {
 CpuSample sample_cpu(const env::Clock& clock) {
   const env::ProcessUsage usage = env::process_usage();
   return {clock.now(), usage.cpu_user_ns + usage.cpu_system_ns, env::processor_count()};
-}
-
-state_dir::FirstStart first_start(const ServerOptions& options) {
-  if (options.replace_lost_disk) return state_dir::FirstStart::kReplacesDisk;
-  const bool may_span_machines =
-      env::names_a_machine(options.raft.host) || env::names_a_machine(options.advertise_raft.host);
-  return options.join.empty() && may_span_machines && !options.bootstrap
-             ? state_dir::FirstStart::kCreatesCluster
-             : state_dir::FirstStart::kHarmless;
 }
 
 class ServerImpl final : public Server {
@@ -206,10 +196,7 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
 Status ServerImpl::open_state() {
   MR_RETURN_IF_ERROR(legacy::migrate(
       env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
-  if (Status status = state_dir::check_init_marker(
-          env_.file_system(), options_.state_dir, first_start(options_),
-          "run multiraft -init -state_dir=" + options_.state_dir);
-      !status) {
+  if (Status status = check_initialized(options_, env_.file_system()); !status) {
     return Status(StatusCode::kConflict, status.message());
   }
   if (!options_.restore.empty()) {

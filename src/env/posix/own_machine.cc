@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <netdb.h>
 #include <netinet/in.h>
 
 #include <algorithm>
@@ -77,14 +78,18 @@ bool is_own_host(const std::string& host) {
          });
 }
 
-bool is_loopback_host(const std::string& host) {
-  const bool is_127 =
-      host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos;
-  return is_127 || host == "localhost" || host == "::1";
-}
-
-bool names_a_machine(const std::string& host) {
-  return !host.empty() && host != "0.0.0.0" && host != "::" && !is_loopback_host(host);
+const std::string& full_host_name() {
+  static const std::string name = [] {
+    std::string known = host_name();
+    addrinfo hints{};
+    hints.ai_flags = AI_CANONNAME;
+    addrinfo* found = nullptr;
+    if (::getaddrinfo(known.c_str(), nullptr, &hints, &found) != 0) return known;
+    if (found->ai_canonname != nullptr) known = found->ai_canonname;
+    ::freeaddrinfo(found);
+    return known;
+  }();
+  return name;
 }
 
 }  // namespace multiraft::env

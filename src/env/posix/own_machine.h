@@ -13,9 +13,8 @@ bool is_own_address(const std::string& numeric_host);
 /// machine, so one that cannot be resolved does not count. May block for many seconds.
 bool is_own_host(const std::string& host);
 
-/// These two judge only the text of a host, so they give the same result on every machine.
-bool is_loopback_host(const std::string& host);
-/// True unless the host is empty, a wildcard or loopback.
-bool names_a_machine(const std::string& host);
+/// The name of this machine with its domain, as `hostname -f` prints it; the plain name if the
+/// resolver does not know it. The first call may block for many seconds.
+const std::string& full_host_name();
 
 }  // namespace multiraft::env
