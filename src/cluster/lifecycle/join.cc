@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "cluster/common/ask.h"
+#include "env/host_text.h"
 #include "registry/lost_disks.h"
 
 namespace multiraft::cluster {
@@ -227,19 +228,25 @@ bool JoinServer::is_too_old(const VersionRange& versions, uint32_t cluster_versi
 }
 
 /// If all nodes listen on the same port, the address ":8080" leads each node to itself. With such
-/// an address in the registry, the node would hear from nobody.
+/// an address in the registry, the node would hear from nobody. The same holds for such an address
+/// of another machine, where nothing listens from here, unless a port is forwarded.
 void JoinServer::check_address(const JoinRequest& request, Answer answer) {
   const auto address = env::Address::parse(request.raft_address);
   if (!address) return answer(join_refusal("\"" + request.raft_address + "\" is not an address"));
   // If there is no answer, the node may only be unreachable for the moment.
-  auto probed = [this, request,
+  auto probed = [this, request, is_local = !env::names_a_machine(address->host),
                  answer = std::move(answer)](const Result<wire::Response>& found) mutable {
-    if (!transport::leads_back(found.status())) return enter(request, {}, std::move(answer));
+    const bool leads_back = transport::leads_back(found.status());
+    const bool leads_nowhere =
+        is_local && found.status().message().find("Connection refused") != std::string::npos;
+    if (!leads_back && !leads_nowhere) return enter(request, {}, std::move(answer));
     MR_COVERAGE("meta: address that leads back refused");
-    answer(join_refusal("node " + to_string(request.node) + " advertises the raft address " +
-                        request.raft_address + ", but from node " + to_string(context_.self) +
-                        " this address leads back to that node itself. Start it with "
-                        "-advertise_raft=HOST:PORT, an address that the other nodes can reach"));
+    answer(join_refusal(
+        "node " + to_string(request.node) + " advertises the raft address " + request.raft_address +
+        ", but from node " + to_string(context_.self) + " this address leads " +
+        (leads_back ? "back to that node itself" : "to a closed port of its own machine") +
+        ". Start the joining node with -advertise_raft=HOST:PORT and "
+        "-advertise_api=HOST:PORT, addresses that the other nodes can reach"));
   };
   context_.call(*address, wire::RequestKind::kAdmin, encode(AdminRequest(IdentityProbe{})),
                 context_.timing.election_ns, std::move(probed));

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "env/host_text.h"
 #include "transport/connection/lingering_close.h"
 
 namespace multiraft::transport {
@@ -22,6 +23,25 @@ constexpr int64_t kReportIntervalNs = env::kSecond;
 constexpr int64_t kUnknownReportIntervalNs = 100 * env::kMillisecond;
 
 std::string name(NodeId node) { return "node " + to_string(node); }
+
+/// A node that joins from another machine would dial itself at an address such as ":8080". The end
+/// of a tunnel connects from this machine, and a forwarded port differs from the node's own.
+Status check_own_address(const Context& context, const env::Stream& joining) {
+  const auto own = env::Address::parse(context.options.raft_address);
+  if (!own || env::names_a_machine(own->host) || own->port != context.options.listen.port) {
+    return Status::ok();
+  }
+  const auto from = env::Address::parse(joining.remote_address());
+  const auto to = env::Address::parse(joining.local_address());
+  if (!from || !to || !env::names_a_machine(from->host) || from->host == to->host) {
+    return Status::ok();
+  }
+  return {StatusCode::kInvalidArgument,
+          name(context.self()) + " advertises the raft address " + context.options.raft_address +
+              ", which a node on another machine (" + from->host + ") cannot reach. Restart " +
+              name(context.self()) +
+              " with -advertise_raft=HOST:PORT and -advertise_api=HOST:PORT, then join again"};
+}
 
 }  // namespace
 
@@ -220,6 +240,7 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
       return {StatusCode::kInvalidArgument, "nothing may be sent before the hello is answered"};
     }
     MR_RETURN_IF_ERROR(acceptor_.incarnations_.judge(hello, *acceptor_.context_));
+    if (!hello.cluster) MR_RETURN_IF_ERROR(check_own_address(*acceptor_.context_, *stream_));
     // Calls contain no promises. With a call an outdated node finds out what it may do.
     if (hello.kind == wire::ConnectionKind::kCall) return Status::ok();
     MR_RETURN_IF_ERROR(
