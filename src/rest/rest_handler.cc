@@ -330,6 +330,10 @@ void RestHandler::open_account(http::Exchange& exchange, const admission::Deadli
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
                          http::ProtocolError error, std::string_view detail) {
   add_cluster(exchange);
+  if (error == http::ProtocolError::kOtherMachine && other_machines_.admits()) {
+    other_machines_.warn("client on another machine refused",
+                         {{"from", exchange.remote_address()}, {"reason", std::string(detail)}});
+  }
   if (head != nullptr && (error == http::ProtocolError::kTooManyConnections ||
                           error == http::ProtocolError::kOtherMachine)) {
     // These refusals must stay cheap, so the request is not examined any further.

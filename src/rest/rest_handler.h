@@ -65,6 +65,7 @@ class RestHandler final : public http::Handler {
 
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
+  LimitedLog other_machines_{context_.env, /*lines_per_window=*/1};
   const http::HostNames hosts_{context_.options.host_names, context_.options.unknown_hosts};
   std::string cluster_;
   std::string cluster_header_;  ///< The whole line.

@@ -248,6 +248,14 @@ void StorePort::classify(uint64_t id) {
     return read_first(id);
   }
   if (!shared_state_.env.network().admits(*arrival.stream)) {
+    if (const env::MonotonicTime now = shared_state_.env.clock().now();
+        now >= next_machine_warning_) {
+      next_machine_warning_ = now + kLimitWarningNs;
+      shared_state_.env.event_log().warn("client on another machine refused",
+                                         {{"from", arrival.stream->remote_address()},
+                                          {"group", std::to_string(settings_.group.value)},
+                                          {"reason", std::string(kOtherMachineText)}});
+    }
     return refuse(take_arrival(id), kOtherMachineText);
   }
   // A node is admitted only for a client that it has checked itself.

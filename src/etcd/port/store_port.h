@@ -115,6 +115,7 @@ class StorePort {
   bool is_draining_ = false;
   std::shared_ptr<void> drain_token_;
   std::optional<env::MonotonicTime> warned_at_;
+  env::MonotonicTime next_machine_warning_;  ///< About a client on another machine.
 
   env::TimerId listen_timer_ = 0;
   env::TimerId wait_timer_ = 0;  ///< Set while connections wait for the replica.
