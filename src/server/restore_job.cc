@@ -7,6 +7,7 @@
 #include "backup/restore.h"
 #include "backup/source_check.h"
 #include "client/access.h"
+#include "continuous/catalog.h"
 #include "storage/packing.h"
 
 namespace multiraft::server {
@@ -50,6 +51,16 @@ Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
             "-restore: " + source.status().message() +
                 ". For an encrypted backup, start without -restore, then run multiraftctl backup "
                 "restore --key-file"};
+  }
+  if (source.status().code() == StatusCode::kNotFound) {
+    if (const Result<bool> is_continuous = continuous::is_continuous(*files);
+        is_continuous && *is_continuous) {
+      return {StatusCode::kConflict,
+              "-restore: " + directory +
+                  " holds a continuous backup, which -restore cannot read. Start without -restore, "
+                  "then run multiraftctl backup restore " +
+                  directory};
+    }
   }
   if (!source) return {StatusCode::kConflict, "-restore: " + source.status().message()};
   const auto summaries = backup::check_source(env, **source, on_progress);
