@@ -155,12 +155,21 @@ bool has_only_backup_problems(const responses::Health& health) {
   return !health.problems.empty() && std::ranges::all_of(health.problems, is_harmless);
 }
 
+/// True if the node refuses this client until somebody changes its flags.
+bool needs_other_settings(const Answer& refusal) {
+  const json::value problem = refusal.json();
+  const json::value* const code = find_field(problem, "code");
+  return code != nullptr && (*code == "local_only" || *code == "unknown_host");
+}
+
 Exit run_health(Session& session, const Arguments& arguments) {
   std::string shown;
   for (;;) {
     const Answer answer = session.get("/v1/health");
     const bool goes_on = arguments.has("watch") || arguments.has("exit-when-healthy");
-    if (answer.is_other_cluster || (!answer && !goes_on)) return answer.exit;
+    if (answer.is_other_cluster || (!answer && (!goes_on || needs_other_settings(answer)))) {
+      return answer.exit;
+    }
     const json::value health = answer ? answer.json() : json::value(nullptr);
     const auto report = responses::from_json<responses::Health>(health);
     const bool well = report.status == "ok";
