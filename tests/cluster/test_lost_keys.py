@@ -40,7 +40,7 @@ def test_FirstCopy_IsRefused_AndAnUnrelatedBackupOpensNothing(
     ctl(node, "feed", "create", "all")
     assert node.ask("PUT", "/v1/feeds/other", {"prefix": "a"}).status in (200, 201)
     for step in ("open", "read"):
-        refused = node.ask("POST", f"/v1/feeds/all/{step}", {})
+        refused = node.ask("POST", f"/v1/feeds/all/{step}", {}, again=())
         assert refused.status == 503 and refused.json()["code"] == "fenced", refused
     assert node.ask("POST", "/v1/feeds/other/open", {}).status == 200
 
@@ -52,13 +52,13 @@ def test_FirstCopy_IsRefused_AndAnUnrelatedBackupOpensNothing(
         assert done.returncode != 0 and "--accept-loss" in done.stderr, done
 
     other = new_cluster(flags=STEADY).add(1).start().wait_ready()
-    ctl(other, "put", "other", "x")
+    ctl(other, "put", "b", "x")
     ctl(other, "backup", "save", tmp_path / "other")
     restore = ["backup", "restore", tmp_path / "other", "--yes", "--merge", "--other-cluster"]
     done = subprocess.run([*ctl_words([node]), *restore], capture_output=True, text=True,
                           check=True)
     assert "lost keys stay closed" in done.stderr
-    assert [node.request("GET", f"/v1/kv/{key}").status for key in ("other", "m1")] == [200, 503]
+    assert [node.request("GET", f"/v1/kv/{key}").status for key in ("b", "m1")] == [200, 503]
     ctl(node, "fence", "lift", "lost", "--accept-loss")
     assert node.ask("POST", "/v1/feeds/all/open", {}).status == 200
 
