@@ -267,8 +267,9 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   const bool can_confirm = avoid_removed_node(session, node, known.response);
-  const Exit exit = change(session, arguments, "DELETE", node_target(arguments));
-  if (exit != Exit::kOk || arguments.has("no-wait")) return exit;
+  const Exit changed = change(session, arguments, "DELETE", node_target(arguments));
+  const Exit exit = conclude_withdrawal(session, changed, node);
+  if (changed != Exit::kOk || arguments.has("no-wait")) return exit;
   if (!keeps_access && can_confirm) return exit;
   if (!keeps_access) {
     return session.fail(Exit::kUnhealthy,

@@ -1,10 +1,14 @@
 // The commands that revoke certificates.
 
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/limits.h"
 #include "base/returned_rights.h"
@@ -70,7 +74,7 @@ bool is_secure(Session& session) {
   return mode == "strict" || mode == "permissive";
 }
 
-/// Empty if the node does not tell, for example because the caller is no admin.
+/// Empty if the node does not tell, for example because the caller has just lost its access.
 std::optional<UnconfirmedNodes> ask_for_confirmations(client::Client& client) {
   client::Request request = make_request("GET", kConfirmationTarget);
   request.retry = false;
@@ -95,14 +99,21 @@ Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes) {
                                             ". To check again, run multiraftctl security confirm");
 }
 
+UnconfirmedNodes without_node(UnconfirmedNodes nodes, const std::string& node) {
+  std::vector<std::string> ids = absl::StrSplit(nodes.list, ", ");
+  std::erase(ids, node);
+  nodes.list = absl::StrJoin(ids, ", ");
+  return nodes;
+}
+
 }  // namespace
 
-Exit conclude_withdrawal(Session& session, Exit exit) {
-  UnconfirmedNodes nodes = session.take_unconfirmed();
+Exit conclude_withdrawal(Session& session, Exit exit, const std::string& removed_node) {
+  UnconfirmedNodes nodes = without_node(session.take_unconfirmed(), removed_node);
   if (exit != Exit::kOk || nodes.list.empty()) return exit;
   if (nodes.seconds_max != 0U) {
     // A node that was merely slow has confirmed by now, or knows that it is behind.
-    nodes = ask_for_confirmations(session.client()).value_or(nodes);
+    nodes = without_node(ask_for_confirmations(session.client()).value_or(nodes), removed_node);
   }
   return report_unconfirmed(session, nodes);
 }
@@ -150,9 +161,10 @@ bool explain_certificate_of_removed_node(Session& session, const std::string& no
         "revocations is full. If you no longer trust its machine, run security rotate");
     return true;
   }
-  session.complain("the certificate of node " + node +
-                   " may stay valid: an admin can check that with security revocations");
-  return false;
+  session.complain("node " + node +
+                   " may keep its access, because its key is not known. If you no longer trust "
+                   "its machine, run security rotate");
+  return true;
 }
 
 void warn_of_rights_after_recovery(Session& session, const json::array& removed) {

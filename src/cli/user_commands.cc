@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -94,6 +95,32 @@ Exit run_user_list(Session& session, const Arguments&) {
   return Exit::kOk;
 }
 
+std::string prefix_of_grant(const json::value& grant) {
+  return text_in(grant, "prefix") + decode_base64(text_in(grant, "prefix_base64")).value_or("");
+}
+
+/// True if `grant` evidently allows all that `other` does.
+bool covers_grant(const json::value& grant, const json::value& other) {
+  const std::string role = text_in(grant, "role");
+  const std::string other_role = text_in(other, "role");
+  if (role == "admin" || (role == "operator" && other_role == "monitor")) return true;
+  if (role != other_role && (role != "writer" || other_role != "reader")) return false;
+  const std::string group = text_in(grant, "group");
+  return (group == "*" || group == text_in(other, "group")) &&
+         prefix_of_grant(other).starts_with(prefix_of_grant(grant));
+}
+
+/// True if `user`, the response to a request for a user, shows no access that `grants` lack.
+bool keeps_all_access(const client::Response& user, const json::array& grants) {
+  if (user.status != 200) return user.status == 404;
+  const json::value document = Answer{Exit::kOk, user}.json();
+  const json::array* former = find_list(document, "grants");
+  return former != nullptr && std::ranges::all_of(*former, [&](const json::value& old) {
+           return std::ranges::any_of(grants,
+                                      [&](const auto& each) { return covers_grant(each, old); });
+         });
+}
+
 Exit run_user_set(Session& session, const Arguments& arguments) {
   json::array grants;
   for (const std::string_view item : typed_list(arguments.text("GRANTS"))) {
@@ -101,9 +128,16 @@ Exit run_user_set(Session& session, const Arguments& arguments) {
     if (!grant) return session.refuse_usage(grant.status().message());
     grants.push_back(std::move(*grant));
   }
+  const std::string target = user_target(arguments);
+  // The node cannot decide this, because to it a retry of a withdrawal changes nothing.
+  auto former = session.client().call(make_request("GET", target));
+  if (!former || former->status == 503) return session.judge(std::move(former)).exit;
+  const bool withdraws_nothing = keeps_all_access(*former, grants);
   const json::object body{{"grants", std::move(grants)}};
-  return session.call(with_conditions(make_request("PUT", user_target(arguments), body), arguments))
-      .exit;
+  const Exit exit =
+      session.call(with_conditions(make_request("PUT", target, body), arguments)).exit;
+  if (withdraws_nothing) session.take_unconfirmed();
+  return exit;
 }
 
 Exit run_user_remove(Session& session, const Arguments& arguments) {

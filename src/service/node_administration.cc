@@ -340,7 +340,7 @@ void NodeAdministration::list_users(const Caller& caller, Callback<void(Reply<Us
 
 void NodeAdministration::list_revocations(const Caller& caller,
                                           Callback<void(Reply<CertificateKeys>)> done) {
-  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
   refresh_registry(
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
 }

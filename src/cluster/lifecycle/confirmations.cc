@@ -71,18 +71,38 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
 
   void finish() {
     if (!done_) return;
+    const std::set<NodeId> removed = unaware_removed_nodes();
     std::vector<NodeId> nodes = registered_nodes(*context_.view());
+    nodes.insert(nodes.end(), removed.begin(), removed.end());
+    std::ranges::sort(nodes);
+    const size_t node_count = nodes.size();
     std::erase_if(nodes, [this](NodeId node) { return confirmed_.contains(node); });
-    std::exchange(done_, nullptr)({nodes, seconds_max(nodes)});
+    const std::optional<uint32_t> seconds = seconds_max(nodes, node_count);
+    if (seconds == 0U) std::erase_if(nodes, [&](NodeId node) { return removed.contains(node); });
+    std::exchange(done_, nullptr)({nodes, seconds});
+  }
+
+  /// A node that was removed without its knowledge admits users like any partitioned node.
+  std::set<NodeId> unaware_removed_nodes() const {
+    std::set<NodeId> removed;
+    std::set<NodeId> aware;
+    for (const auto& [witness, silences] : confirmed_) {
+      for (const Silence& each : silences) {
+        if (!context_.view()->node(each.node)) removed.insert(each.node);
+        if (each.seconds == TrustLink::kKnowsOfRemoval) aware.insert(each.node);
+      }
+    }
+    for (const NodeId node : aware) removed.erase(node);
+    return removed;
   }
 
   /// The unconfirmed nodes can renew their leases without the change only if they are a majority.
   /// Otherwise their last such renewal needed a contact between one of them and a confirmed node.
-  std::optional<uint32_t> seconds_max(const std::vector<NodeId>& nodes) const {
+  std::optional<uint32_t> seconds_max(const std::vector<NodeId>& nodes, size_t node_count) const {
     if (std::ranges::includes(refusing_, nodes)) return 0;
     if (!has_feature(context_.view()->cluster_version(), Feature::kRegistryLeases))
       return std::nullopt;
-    if (2 * nodes.size() > context_.view()->nodes().size()) return std::nullopt;
+    if (2 * nodes.size() > node_count) return std::nullopt;
     uint32_t silent_s = kLeaseSeconds;
     for (const auto& [witness, silences] : confirmed_) {
       for (const NodeId node : nodes) {

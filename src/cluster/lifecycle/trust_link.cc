@@ -20,12 +20,21 @@ constexpr int64_t kWorkerStallMinNs = 2 * env::kSecond;
 constexpr int64_t kLeaseReadNs = 5 * env::kSecond;
 /// Without a leader, notices keep the leases alive, so each node gets one in this many looks.
 constexpr size_t kLeaseLooks = 10;
+constexpr int64_t kLeavingLeaseNs = 3 * env::kSecond;
+/// The lease of a removed node has ended by then, because members send it no more notices.
+constexpr int64_t kDepartureNs = kRegistryLeaseNs + 2 * env::kSecond;
+constexpr size_t kDeparturesMax = 1'000;
 constexpr int64_t kPollNs = 5 * env::kMillisecond;
 /// Records are saved before they are enforced, which may take this long.
 constexpr int64_t kEnforcementNs = 5 * env::kSecond;
 
 RegistryMark mark_of(const registry::RegistryView& view) {
   return {static_cast<uint32_t>(view.restorations()), view.version().value};
+}
+
+bool is_on_its_way_out(const registry::RegistryView& view, NodeId node) {
+  const registry::NodeRecord* record = view.node(node);
+  return record == nullptr || record->state == registry::NodeState::kLeaving;
 }
 
 Status copy_is_behind() { return {StatusCode::kUnavailable, "its copy of the registry is behind"}; }
@@ -100,9 +109,11 @@ void TrustLink::update() {
     lag_->apply(mark_of(*view), /*awaits_enforcement=*/false);
     return confirm();
   }
+  tell_leaving_nodes(*view);
   pass_on(*view);
   report_key(*view);
   renew_lease(*view);
+  end_lease_if_leaving(*view);
 }
 
 /// After a start the registry may be older than it was before, because the commit index is not
@@ -208,7 +219,8 @@ void TrustLink::verify_notices() {
 void TrustLink::renew_lease(const registry::RegistryView& view) {
   const env::MonotonicTime now = since_boot();
   lag_->renew(read_at_);
-  if (now - read_at_ < kLeaseReadNs) return;
+  const bool is_leaving = is_on_its_way_out(view, context_.self);
+  if (now - read_at_ < (is_leaving ? kTrustLookNs / 2 : kLeaseReadNs)) return;
   notices_.keep_only(registered_nodes(view));
   lag_->renew(notices_.of_majority(view.nodes().size(), now));
   if (context_.registry_state.leader == raft::kNoReplica) return;
@@ -221,10 +233,63 @@ void TrustLink::renew_lease(const registry::RegistryView& view) {
   });
 }
 
+// -- Removals.
+
+/// A removed node cannot report that it has stopped, because its key is revoked. So the others take
+/// its word that it knows of its removal, and from then on it needs constant contact with group 0.
+void TrustLink::end_lease_if_leaving(const registry::RegistryView& view) {
+  const env::MonotonicTime now = since_boot();
+  if (!is_on_its_way_out(view, context_.self)) staying_at_ = now;
+  if (now - std::max(read_at_, staying_at_) >= kLeavingLeaseNs) lag_->note_pause();
+}
+
+/// A node that has got this notice either learns that it is leaving, or counts as behind.
+void TrustLink::tell_leaving_nodes(const registry::RegistryView& view) {
+  for (const registry::NodeRecord& record : view.nodes()) {
+    const NodeId node = record.id;
+    if (record.state != registry::NodeState::kLeaving || node == context_.self) {
+      leaving_.erase(node);
+    } else if (leaving_.try_emplace(node, false).second) {
+      ask_node(context_, node, RegistryNotice{mark_of(view)}, kTrustLookNs,
+               [this, node](const auto& response) {
+                 const auto found = leaving_.find(node);
+                 if (found == leaving_.end()) return;
+                 if (response) found->second = true;
+                 if (!found->second) leaving_.erase(found);
+               });
+    }
+  }
+}
+
+void TrustLink::note_departures(const registry::RegistryView& view) {
+  const env::MonotonicTime now = context_.now();
+  env::MonotonicTime all_heard_at = now;
+  for (const auto& [node, heard_at] : pulses_.times()) {
+    if (view.node(node)) {
+      all_heard_at = std::min(all_heard_at, heard_at);
+    } else if (departures_.size() < kDeparturesMax) {
+      departures_[node] = {heard_at, now};
+    }
+  }
+  // A member that has missed a removal may still count the removed node towards its majority.
+  std::erase_if(departures_, [&](const auto& each) {
+    const env::MonotonicTime removed_at = each.second.removed_at;
+    return view.node(each.first) || (now - removed_at >= kDepartureNs && all_heard_at > removed_at);
+  });
+  std::erase_if(leaving_, [&](const auto& each) {
+    return !view.node(each.first) && !departures_.contains(each.first);
+  });
+}
+
+// -- Contacts.
+
 /// A node without a record counts as heard now, because it may have been before this node started.
 void TrustLink::note_contacts() {
   const uint32_t worker = context_.host.worker_of(registry::kRegistryGroup);
-  const std::vector<NodeId> nodes = registered_nodes(*context_.view());
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  const std::vector<NodeId> nodes = registered_nodes(*view);
+  // Until then, this node may be replaying removals of long ago.
+  if (is_confirmed_) note_departures(*view);
   pulses_.keep_only(nodes);
   for (const NodeId node : nodes) {
     if (node == context_.self) continue;
@@ -236,9 +301,16 @@ void TrustLink::note_contacts() {
 Silences TrustLink::silences() {
   note_contacts();
   Silences found;
+  const auto seconds_since = [this](env::MonotonicTime time) {
+    return static_cast<uint32_t>((context_.now() - time) / env::kSecond);
+  };
   for (const auto& [node, time] : pulses_.times()) {
-    const int64_t seconds = std::min<int64_t>((context_.now() - time) / env::kSecond, UINT32_MAX);
-    if (seconds > 0) found.push_back({node, static_cast<uint32_t>(seconds)});
+    if (seconds_since(time) > 0) found.push_back({node, seconds_since(time)});
+  }
+  for (const auto& [node, departure] : departures_) {
+    const auto told = leaving_.find(node);
+    const bool knows = told != leaving_.end() && told->second;
+    found.push_back({node, knows ? kKnowsOfRemoval : seconds_since(departure.heard_at)});
   }
   return found;
 }

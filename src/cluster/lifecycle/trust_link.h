@@ -3,6 +3,7 @@
 // passes on the records that decide who is admitted, and says when they are out of date.
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -35,6 +36,8 @@ class TrustLink {
   void check_enforcement(Callback<void(Result<Silences>)> done);
   /// True for the failure of that check on a node that refuses users until it has caught up.
   static bool is_refusing_users(const Status& failure);
+  /// The silences also list recently removed nodes. One that knew of its removal has this value.
+  static constexpr uint32_t kKnowsOfRemoval = UINT32_MAX;
 
  private:
   void watch();
@@ -46,6 +49,9 @@ class TrustLink {
   void announce(const registry::RegistryView& view, size_t nodes_max);
   void verify_notices();
   void renew_lease(const registry::RegistryView& view);
+  void end_lease_if_leaving(const registry::RegistryView& view);
+  void tell_leaving_nodes(const registry::RegistryView& view);
+  void note_departures(const registry::RegistryView& view);
   void note_contacts();
   Silences silences();
   env::MonotonicTime since_boot() { return context_.env.clock().now_since_boot(); }
@@ -76,6 +82,14 @@ class TrustLink {
   env::MonotonicTime read_at_;  ///< When the latest successful read of group 0 began.
   LastContacts notices_;
   LastContacts pulses_;
+  // -- For removals.
+  struct Departure {
+    env::MonotonicTime heard_at;
+    env::MonotonicTime removed_at;
+  };
+  std::map<NodeId, Departure> departures_;
+  std::map<NodeId, bool> leaving_;  ///< True once the node has acknowledged that it is leaving.
+  env::MonotonicTime staying_at_;   ///< When this node last saw that it was not leaving.
 };
 
 }  // namespace multiraft::cluster

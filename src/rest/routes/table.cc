@@ -302,7 +302,7 @@ std::span<const Route> all_routes() {
        "204 404 409", "Restores a token from a backup, given by its hash", restore_token},
       {kDelete, "/v1/auth/users/{name}/tokens/{id}", kAdmin, kManagement, Body::kNone, "",
        Body::kNone, "204 404", "Revokes a token", revoke_token},
-      {kGet, "/v1/auth/revocations", kAdmin, kLists, Body::kNone, "confirm", Body::kJson, "200",
+      {kGet, "/v1/auth/revocations", kOperator, kLists, Body::kNone, "confirm", Body::kJson, "200",
        "Lists the revoked certificates, and the certificates of the nodes", list_revocations},
       {kPut, "/v1/auth/revocations/{fingerprint}", kAdmin, kManagement, Body::kJson, "",
        Body::kNone, "204 409", "Revokes the certificates with this key", revoke_certificate},
