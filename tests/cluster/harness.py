@@ -384,14 +384,17 @@ class Cluster:
         They grow independently. Until then, the loss of one node or disk can stop any of them.
         """
         count = len(self.nodes)
+        has_zones = any("zone=" in str(flag) for node in self for flag in node.flags)
         self.wait_ready()
         if count == 2:
             self.wait_pair(1)
-        elif any("zone=" in str(flag) for node in self for flag in node.flags):
+        elif has_zones:
             # Uneven zones leave some nodes as learners.
             self.wait_members(1, count)
         else:
             self.wait_voters(1, range(1, count + 1))
+        if count >= 3 and not has_zones:
+            self.wait_range_voters()
         self.wait_placed(min(count, 3))
         if count >= 3:
             self.wait_registry(5 if count >= 5 else 3)
@@ -438,6 +441,18 @@ class Cluster:
     def wait_ready(self):
         for node in self:
             node.wait_ready()
+
+    def wait_range_voters(self):
+        """A range has one voter and two learners before it promotes both of them."""
+
+        def promoted():
+            answer = self[1].request("GET", "/v1/ranges")
+            if answer.status != 200:
+                return answer.status == 404  # Benchmarks compare with builds that have no ranges.
+            return all(sum(member["type"] == "voter" for member in each["members"]) >= 3
+                       for each in answer.json()["ranges"])
+
+        eventually(promoted, "three voters in each range")
 
     def wait_placed(self, replicas):
         """Until ranges have confirmed that many replicas to the registry, each in its role."""
