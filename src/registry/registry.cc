@@ -187,12 +187,13 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
     edit().put_group(registry);
   }
   outcome.replica = registry.member_on(c.node)->replica;
-  if (stays_out) return outcome;
-  GroupRecord initial = *view_->group(c.initial_group);
-  if (!initial.member_on(c.node)) {
+  if (!stays_out && !view_->group(c.initial_group)->member_on(c.node)) {
+    GroupRecord initial = *view_->group(c.initial_group);
     add_joining_member(*view_, initial, take_serial(c.node));
     edit().put_group(std::move(initial));
   }
+  if (replaced) return outcome;
+  for (GroupRecord& group : former_pairs(*view_)) edit().put_group(std::move(group));
   return outcome;
 }
 

@@ -259,12 +259,10 @@ RegistryOutcome Registry::remove_node(const RemoveNode& c) {
     } else if (place == Place::kVoter &&
                voters_without(group, group.member_on(c.node)->replica) == 0) {
       const NodeId learner = learner_to_take_over(*view_, group, c.successors);
-      if (!learner) {
-        return conflict(node_text(c.node) + " has the last voter of " + group_text(id) +
-                        ", and no other node can take its place");
-      }
+      if (!learner) return conflict(why_voter_must_stay(*view_, group, c.node));
       operation.left.push_back({id, learner, Place::kVoter, Place::kLearner});
     } else if (const NodeId other = lone_future_voter(*view_, group, c.node)) {
+      if (operations.about(id, other)) continue;
       operation.left.push_back({id, other, Place::kLearner, Place::kVoter});
     } else if (const NodeId voter = live_voter_at_stake(*view_, group, c)) {
       const NodeId reserve = successors.take_reserve(group, c.node);

@@ -65,6 +65,11 @@ NodeId learner_to_promote(const RegistryView& view, const GroupRecord& range, No
   }
   const placement::Rule& rule = view.rule_set().governing(range.range->start, range.range->end);
   if (voters.size() >= rule.voters || learners.empty()) return {};
+  // A vote that was only planned must not become the second one of a range that has one.
+  if (has_feature(view.cluster_version(), Feature::kGrowingGroups) && voters.size() == 1 &&
+      rule.voters > 2 && !range.member_on(leaving)->confirmed) {
+    return {};
+  }
   return choose_range_voters(view, *range.range, voters, learners, 1).front();
 }
 

@@ -9,6 +9,7 @@
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/single_voter.h"
 #include "registry/successors.h"
 
 namespace multiraft::registry {
@@ -168,7 +169,14 @@ void Registry::fail_changes_towards(NodeId node) {
     if (change->kind != OperationKind::kChangeMembers) continue;
     const OperationTarget* target = change->target(change->group, node);
     const GroupRecord* group = view_->group(change->group);
-    if (!target || target->wanted != Place::kVoter || !group || group->range) continue;
+    if (!target || target->wanted != Place::kVoter || !group) continue;
+    if (lone_future_voter(*view_, *group, node)) {
+      roll_back(*change, OperationState::kFailed,
+                node_text(node) + " is being removed from the cluster, so " +
+                    group_text(change->group) + " keeps one voter until it can have three");
+      continue;
+    }
+    if (group->range) continue;
     const auto gives_up_a_vote = [](const OperationTarget& other) {
       return other.before == Place::kVoter && other.wanted != Place::kVoter;
     };

@@ -9,6 +9,7 @@
 #include "registry/registry.h"
 #include "registry/rules.h"
 #include "registry/single_voter.h"
+#include "registry/successors.h"
 #include "registry/targets.h"
 
 namespace multiraft::registry {
@@ -28,6 +29,22 @@ bool chooses_members(const RegistryCommand& command) {
   return is_any_of<ChangeMembers, RemoveMember, SetRole>(command);
 }
 
+/// New records for the groups that were growing from one voter to three and have lost one of the
+/// two future voters. The other one stays a learner.
+std::vector<GroupRecord> without_lone_votes(const RegistryView& before, const RegistryView& now) {
+  std::vector<GroupRecord> groups;
+  RegistryView::for_each_change(before, now, [&](GroupId id) {
+    const GroupRecord* former = before.group(id);
+    const GroupRecord* group = now.group(id);
+    if (!former || !group || !awaits_two_votes(before, *former)) return;
+    if (listed_voters(*group) != 2 || voters_without(*group, {}) != 1) return;
+    for (MemberRecord& member : groups.emplace_back(*group).members) {
+      if (is_future_voter(member)) member.voter = false;
+    }
+  });
+  return groups;
+}
+
 }  // namespace
 
 bool Registry::can_shrink_groups(const RegistryCommand& command) {
@@ -36,6 +53,11 @@ bool Registry::can_shrink_groups(const RegistryCommand& command) {
 
 bool Registry::update_targets(const RegistryCommand& command, const RegistryView* before,
                               std::optional<GroupId> named) {
+  const auto* change = std::get_if<ChangeMembers>(&command);
+  const bool names_all = change && change->whole;
+  if (can_shrink_groups(command) && !names_all) {
+    for (GroupRecord& one : without_lone_votes(*before, *view_)) edit().put_group(std::move(one));
+  }
   if (loses_members(command)) remember_lost_voters(*before);
   const GroupRecord* group = named ? view_->group(*named) : nullptr;
   if (!group || (group->voters_to_regain == 0 && !is_left_to_cluster(*group))) return false;
@@ -49,9 +71,8 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
     updated.is_automatic = false;
   }
 
-  const auto* change = std::get_if<ChangeMembers>(&command);
   const bool is_chosen =
-      (change && change->whole) ||
+      names_all ||
       (chooses_members(command) && listed_voters(*group) < listed_voters(*before->group(*named)));
   // A voter that is still being added does not count, because its addition may be cancelled.
   const bool is_regained = voters_without(*group, {}) >= updated.voters_to_regain;

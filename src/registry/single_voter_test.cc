@@ -8,6 +8,7 @@
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "registry/codec.h"
+#include "registry/rules.h"
 #include "registry/targets.h"
 #include "registry/testing/commands.h"
 
@@ -15,6 +16,7 @@ namespace multiraft::registry {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 
 /// Two nodes, both started with default flags.
 class SingleVoter : public ::testing::Test {
@@ -35,9 +37,9 @@ class SingleVoter : public ::testing::Test {
     command.groups[0].is_managed = true;
     return command;
   }
-  void add_learner(uint64_t group) {
+  void add_learner(uint64_t group, uint64_t node = 2) {
     run(PlaceReplicas{
-        GroupId(group), places_of(apply_.group(group)), {{NodeId(2), Place::kLearner}}});
+        GroupId(group), places_of(apply_.group(group)), {{NodeId(node), Place::kLearner}}});
   }
 
   testing::Applied apply_;
@@ -72,10 +74,70 @@ TEST_F(SingleVoter, DiscardedNode_ThatIsRemovedAfterTheThirdHasJoined_LeavesOneV
   EXPECT_TRUE(apply_.group(1).member_on(NodeId(3)));
 }
 
+TEST_F(SingleVoter, NodeThatIsRemovedDuringItsPromotion_LeavesOneVoter) {
+  constexpr uint64_t kRange = kFirstRangeGroup.value;
+  run(managed_group());
+  run(EnableRanges{{NodeId(1)}});
+  run(testing::join(3));
+  for (const uint64_t group : {uint64_t{9}, kRange}) {
+    add_learner(group);
+    add_learner(group, 3);
+  }
+  for (const uint64_t group : {uint64_t{9}, kRange}) {
+    const PlaceReplicas promotion{
+        GroupId(group), places_of(apply_.group(group)), {{NodeId(2)}, {NodeId(3)}}};
+    ASSERT_TRUE(apply_(promotion).changed);
+  }
+  run(RemoveNode{NodeId(2), {NodeId(1), NodeId(3)}});
+  EXPECT_THAT(apply_.voters(9), ElementsAre(1));
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1));
+}
+
+TEST_F(SingleVoter, FutureVoter_ThatIsLostInAnotherWay_LeavesOneVoter) {
+  const RegistryCommand losses[] = {
+      testing::remove(1, 2), MarkNodeLeaving{NodeId(2)}, GiveUpNodes{{NodeId(2)}, {NodeId(1)}},
+      ChangeMembers{GroupId(1), false, true, {{NodeId(2), Place::kNone}}}};
+  for (const RegistryCommand& loss : losses) {
+    apply_ = {};
+    apply_(testing::bootstrap());
+    run(testing::join(2));
+    apply_(testing::join(3));
+    run(loss);
+    EXPECT_THAT(apply_.voters(1), ElementsAre(1)) << loss.index();
+  }
+}
+
+TEST_F(SingleVoter, GroupOne_WithALearnerThatAnOperatorHasNamed_GetsNoSecondVoter) {
+  run(ChangeMembers{GroupId(1), true, true, {{NodeId(1)}, {NodeId(2), Place::kLearner}}});
+  run(testing::join(3));
+  EXPECT_EQ(place_of(apply_.group(1), NodeId(3)), Place::kLearner);
+}
+
+TEST_F(SingleVoter, FormerPair_GetsALearnerOnTheNextNode_UnlessItAskedForTwoVoters) {
+  run(testing::create(8, {1, 2}));
+  CreateGroups pair{{{GroupId(9), {{NodeId(1)}, {NodeId(2)}}}}};
+  pair.groups[0].is_managed = true;
+  run(pair);
+  run(RemoveNode{NodeId(2), {NodeId(1)}});
+  run(testing::join(3));
+  EXPECT_TRUE(is_last_copy(apply_.view(), apply_.group(8)));
+  EXPECT_EQ(target_voters(apply_.view(), apply_.group(9)), 2u);
+}
+
+TEST_F(SingleVoter, GroupOne_OfAClusterThatHasShrunk_LacksNoVoters) {
+  run(testing::join(3));
+  run(RemoveNode{NodeId(3), {}});
+  EXPECT_EQ(expected_voters(apply_.view(), apply_.group(1)), 2u);
+  run(RemoveNode{NodeId(2), {}});
+  EXPECT_EQ(expected_voters(apply_.view(), apply_.group(1)), 1u);
+  run(testing::join(4));
+  EXPECT_EQ(expected_voters(apply_.view(), apply_.group(1)), 1u);
+}
+
 TEST_F(SingleVoter, RemovalOfItsNode_PromotesTheLearner_IfThatIsAlive) {
   run(managed_group());
   add_learner(9);
-  EXPECT_FALSE(apply_(RemoveNode{NodeId(1), {NodeId(1)}}).is_ok());
+  EXPECT_THAT(apply_(RemoveNode{NodeId(1), {NodeId(1)}}).text, HasSubstr("start node 2"));
   EXPECT_TRUE(apply_(RemoveNode{NodeId(1), {NodeId(1), NodeId(2)}}).is_ok());
   EXPECT_THAT(apply_.voters(1), ElementsAre(2));
   EXPECT_THAT(apply_.voters(9), ElementsAre(2));

@@ -4,6 +4,7 @@
 
 #include "base/cluster_version.h"
 #include "registry/command.h"
+#include "registry/single_voter.h"
 
 namespace multiraft::registry {
 namespace {
@@ -58,7 +59,7 @@ uint32_t target_voters(const RegistryView& view, const GroupRecord& group) {
 
 uint32_t expected_voters(const RegistryView& view, const GroupRecord& group) {
   const uint32_t target = target_voters(view, group);
-  return group.is_managed ? cut_to_nodes(view, group, target) : target;
+  return is_left_to_cluster(group) ? cut_to_nodes(view, group, target) : target;
 }
 
 void end_automatic_members(GroupRecord& group, const GroupRecord& former) {

@@ -78,6 +78,12 @@ void add_founders(const registry::RegistryView& view, registry::NodeChooser& cho
     for (const NodeId node : chooser.take_founders(count, group.store.has_value())) {
       group.members.push_back({node, registry::Place::kVoter});
     }
+    // The cluster has not grown to three voters yet, because one of its nodes is unavailable.
+    const NodeId first = registry::only_registry_voter(view);
+    if (wanted > 2 && group.members.size() == 2 &&
+        std::ranges::count(group.members, first, &registry::MemberPlace::node) > 0) {
+      group.members = {{first, registry::Place::kVoter}};
+    }
   }
   group.target_voters = group.members.size() < wanted ? wanted : 0;
 }

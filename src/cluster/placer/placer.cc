@@ -99,6 +99,10 @@ void Placer::put_range(GroupId id) {
   placement::Range range = planned_range(*group, context_.unix_ms());
   if (group->voters_to_regain != 0) range.target_voters = registry::target_voters(*view_, *group);
   range.is_managed = group->is_managed || registry::is_last_copy(*view_, *group);
+  // The learner of group 1 waits for its vote too, if the group has lost voters before.
+  range.is_managed |= group->is_automatic && registry::listed_voters(*group) == 1 &&
+                      range.target_voters >= registry::kTolerantVoters &&
+                      has_feature(view_->cluster_version(), Feature::kGrowingGroups);
   if (range.sticky) sticky_.emplace(group->range->sticky_until_ms, id);
   planner_.put_range(range);
 }

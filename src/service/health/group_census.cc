@@ -5,7 +5,9 @@
 #include <optional>
 #include <utility>
 
+#include "registry/single_voter.h"
 #include "registry/successors.h"
+#include "registry/targets.h"
 #include "service/health/names.h"
 #include "service/health/voter_census.h"
 #include "service/health/zone_census.h"
@@ -178,6 +180,9 @@ class CensusTaker {
       if (replication.state == GroupReplication::State::kTooFewMembers) add_group(lacking_, group);
       return;
     }
+    if (replication.wanted_voters == 2 && lacks_only_a_learner(group)) {
+      return add_group(single_copies_, group);
+    }
     if (!group.range && small_groups_.count() == 0) spare_node_ = spare_node_for(group);
     (group.range ? small_ranges_ : small_groups_).add_named(group.id, [&] {
       std::string text = group_name(group) + " with " + std::to_string(replication.listed_voters) +
@@ -186,6 +191,14 @@ class CensusTaker {
       const placement::RuleSet& rules = replication_.registry().rule_set();
       return text + " under rule " + rules.governing(group.range->start, group.range->end).id;
     });
+  }
+
+  /// True if the cluster has two nodes, and placement gives the group no second voter.
+  bool lacks_only_a_learner(const registry::GroupRecord& group) const {
+    const registry::RegistryView& view = replication_.registry();
+    if (!registry::voting_node(view)) return false;
+    if (!group.range) return registry::target_voters(view, group) > 2;
+    return view.rule_set().governing(group.range->start, group.range->end).voters > 2;
   }
 
   void note_agreement(const registry::GroupRecord& group) {
@@ -272,6 +285,13 @@ class CensusTaker {
          "multiraftctl -g " + small_groups_.first() +
              (spare_node_ ? " member add " + to_string(spare_node_) : " member set NODES")});
     const bool is_paused = replication_.registry().placement_paused();
+    add_problem(
+        problems, single_copies_,
+        {"copies_missing", "ranges and groups that have a copy on only one of the two nodes",
+         is_paused ? "Placement is paused, so resume it"
+                   : "Placement adds learners once both nodes are reachable. Start the node "
+                     "that is down or remove it, and see what placement is waiting for",
+         is_paused ? "multiraftctl placement resume" : "multiraftctl placement status"});
     add_problem(problems, small_ranges_,
                 {"copies_missing", "ranges with fewer voters than they should have",
                  is_paused ? "Placement is paused, so resume it"
@@ -295,6 +315,7 @@ class CensusTaker {
   NameList small_groups_;
   NodeId spare_node_;  ///< It could join the first of small_groups_.
   NameList small_ranges_;
+  NameList single_copies_;
   NameList awaited_;  ///< Groups whose voters wait for a successor that cannot catch up.
   const registry::OperationRecord* blocked_operation_ = nullptr;  ///< Of the first of them.
   NameList repairing_;
