@@ -73,6 +73,21 @@ def test_SecondNode_ThatIsDiscarded_StopsNothing(new_cluster: Any) -> None:
     wait_notices(one)
 
 
+def test_SecondNode_ThatIsDown_LacksLearners(new_cluster: Any) -> None:
+    cluster = new_cluster()
+    start_pair(cluster)
+    one = cluster[1]
+    cluster[2].kill()
+    ctl(one, "group", "create", "8", "--voters", "3")
+
+    def missing() -> list[str]:
+        problems = one.ask("GET", "/v1/health").json()["problems"]
+        return [problem["summary"] for problem in problems if problem["code"] == "copies_missing"]
+
+    (summary,) = eventually(missing, "health reports the missing copy")
+    assert "a copy on only one of the two nodes: group 8" in summary
+
+
 def test_ShortRoute_RemovesTheOnlyVoterOfGroupOne(new_cluster: Any) -> None:
     one, two = new_cluster().start(2)
     one.write(1, "k", "v")

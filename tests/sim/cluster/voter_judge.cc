@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "registry/command.h"
+#include "registry/single_voter.h"
 #include "registry/targets.h"
 
 namespace multiraft::sim {
@@ -59,6 +60,22 @@ std::optional<registry::RemoveNode> removal_in(std::string_view bytes) {
 bool stays(const registry::RegistryView& view, NodeId id) {
   const registry::NodeRecord* const node = view.node(id);
   return node && node->state == registry::NodeState::kMember;
+}
+
+/// Two voters stop when either node fails. The cluster may give a single voter only a successor.
+std::string judge_pair(const registry::RegistryView& view, const registry::GroupRecord& group,
+                       const std::vector<ReplicaId>& before, const std::vector<ReplicaId>& after) {
+  if (before.size() != 1 || after.size() != 2 || registry::listed_voters(group) != 2) return "";
+  // In a cluster that has had three voters, operators also change the members of ranges.
+  if (!registry::only_registry_voter(view) || group.voters_to_regain == 2) return "";
+  if (!group.range && !registry::is_left_to_cluster(group)) return "";
+  const bool both_stay = std::ranges::all_of(after, [&](ReplicaId id) {
+    const registry::MemberRecord* const member = group.member(id);
+    return member && member->voter && !member->leaving && stays(view, id.node());
+  });
+  if (!both_stay) return "";
+  return "INVARIANT 31: group " + to_string(group.id) +
+         " goes from one voter to two, which nobody asked for";
 }
 
 }  // namespace
@@ -185,6 +202,7 @@ void VoterJudge::judge(const ProposedChange& proposal, const raft::ConfState& be
   note_intent(proposal.group, proposal.leader.node());
   machines_.violate(judge_newcomers(proposal, newcomers));
   machines_.violate(judge_leavers(*view, *group, before.voters, after->voters));
+  machines_.violate(judge_pair(*view, *group, before.voters, after->voters));
   if (!group->range) return;
   if (newcomers.size() == 1 && leavers.size() == 1 && newcomers[0].node() != leavers[0].node()) {
     under_way_.push_back(
