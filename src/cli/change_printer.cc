@@ -102,6 +102,19 @@ Status ChangePrinter::open(const Arguments& arguments) {
 /// restarts. It would lose those changes if the output suddenly continued after them.
 Status ChangePrinter::choose_progress(const Arguments& arguments) {
   if (file_) journal_.emplace(session_.environment().file_system(), file_->journal_path());
+  if (file_ && !first_position_.empty() && file_->is_between_checkpoints() &&
+      !arguments.has("progress")) {
+    const std::string& path = arguments.text("position-file");
+    const std::string danger =
+        path +
+        " has the position of a progress line, so a program that commits only at checkpoints lacks "
+        "the changes before it. For such a program, delete " +
+        path +
+        " and begin again with --checkpoints-only. If yours stores its output at progress lines "
+        "too, use --progress";
+    if (arguments.has("checkpoints-only")) return {StatusCode::kInvalidArgument, danger};
+    resume_notice_ = danger + ", which omits this message";
+  }
   if (arguments.has("checkpoints-only")) {
     progress_ = Progress::kNever;
     return Status::ok();
@@ -114,7 +127,13 @@ Status ChangePrinter::choose_progress(const Arguments& arguments) {
   return file_ && !file_->has_progress() ? file_->note_progress() : Status::ok();
 }
 
+std::string ChangePrinter::former_position() const {
+  if (!file_) return "";
+  return file_->former_position().empty() ? file_->position() : file_->former_position();
+}
+
 void ChangePrinter::note_compact() {
+  resume_notice_.clear();  // Its consumers have always had to store their output at progress lines.
   if (progress_ == Progress::kIfCompact) progress_ = Progress::kAlways;
   journal_.reset();
 }
@@ -133,6 +152,7 @@ Status ChangePrinter::reset() {
 
 Status ChangePrinter::resume(const std::string& position) {
   if (journal_) MR_RETURN_IF_ERROR(journal_->resume(position));
+  if (!resume_notice_.empty()) session_.complain(std::exchange(resume_notice_, {}));
   print("resume\t" + position, {{"event", "resume"}, {"position", position}});
   flush();
   return Status::ok();
@@ -157,7 +177,7 @@ Status ChangePrinter::checkpoint(const backup::Checkpoint& checkpoint) {
   print("checkpoint\t" + printable(checkpoint.time) + "\t" + printable(checkpoint.position),
         {{"event", "checkpoint"}, {"time", checkpoint.time}, {"position", checkpoint.position}});
   is_in_first_copy_ = false;
-  MR_RETURN_IF_ERROR(store(checkpoint.position));
+  MR_RETURN_IF_ERROR(store(checkpoint.position, /*is_checkpoint=*/true));
   return has_journal ? journal_->remove() : Status::ok();
 }
 
@@ -169,7 +189,7 @@ Result<bool> ChangePrinter::keep_progress(const std::string& position) {
     print("progress\t" + printable(position), {{"event", "progress"}, {"position", position}});
     const bool is_journaled = journal_ && (is_in_first_copy_ || journal_->is_open());
     if (is_journaled) MR_RETURN_IF_ERROR(journal_->prepare(position));
-    MR_RETURN_IF_ERROR(store(position));
+    MR_RETURN_IF_ERROR(store(position, /*is_checkpoint=*/false));
     if (is_journaled) MR_RETURN_IF_ERROR(journal_->begin_at(position));
     return true;
   }
@@ -183,11 +203,11 @@ Status ChangePrinter::note_idle(const backup::Checkpoint& checkpoint) {
   return Status::ok();
 }
 
-Status ChangePrinter::store(const std::string& position) {
+Status ChangePrinter::store(const std::string& position, bool is_checkpoint) {
   flush();
   if (!file_) return Status::ok();
   MR_RETURN_IF_ERROR(await_delivery());
-  return file_->store(position);
+  return is_checkpoint ? file_->store(position) : file_->store_between_checkpoints(position);
 }
 
 void ChangePrinter::print_change(const backup::KeyChange& change) {

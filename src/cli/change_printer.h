@@ -34,7 +34,7 @@ class ChangePrinter final : public backup::FeedConsumer {
   /// Empty if there is none.
   const std::string& first_position() const { return first_position_; }
   /// See backup::FeedOptions.
-  std::string former_position() const { return file_ ? file_->former_position() : ""; }
+  std::string former_position() const;
   bool is_in_first_copy() const { return is_in_first_copy_; }
 
   void note_compact() override;
@@ -49,7 +49,7 @@ class ChangePrinter final : public backup::FeedConsumer {
  private:
   enum class Progress : uint8_t { kNever, kIfCompact, kAlways };
 
-  Status store(const std::string& position);
+  Status store(const std::string& position, bool is_checkpoint);
   void print_change(const backup::KeyChange& change);
   void print(const std::string& line, const json::object& item);
   void flush();
@@ -61,6 +61,7 @@ class ChangePrinter final : public backup::FeedConsumer {
   /// Only for an ordinary feed with a position file. A compact one repairs a resumed copy itself.
   std::optional<CopyJournal> journal_;
   Progress progress_ = Progress::kIfCompact;
+  std::string resume_notice_;  ///< For the standard error, if the run resumes.
   bool is_in_first_copy_ = false;
   bool is_consumer_stored_ = false;
   bool has_printed_changes_ = false;

@@ -48,7 +48,26 @@ Result<PositionFile> PositionFile::open(env::FileSystem& files, const std::strin
   const Result<bool> has_progress = files.exists(file.path_ + kProgress);
   if (!has_progress) return has_progress.status();
   file.has_progress_ = *has_progress;
+  std::string mark;
+  MR_RETURN_IF_ERROR(file.read(file.path_ + kProgress, mark));
+  file.is_marked_ = !mark.empty();
+  file.is_between_checkpoints_ = file.is_marked_ && mark != file.position_;
+  file.checkpoint_ = file.position_;
   return file;
+}
+
+Status PositionFile::store(const std::string& position) {
+  if (is_marked_ && !position.empty()) MR_RETURN_IF_ERROR(write(path_ + kProgress, position));
+  MR_RETURN_IF_ERROR(write(path_, position));
+  checkpoint_ = position;
+  return std::exchange(is_marked_, false) ? note_progress() : Status::ok();
+}
+
+Status PositionFile::store_between_checkpoints(const std::string& position) {
+  if (!std::exchange(is_marked_, true)) {
+    MR_RETURN_IF_ERROR(write(path_ + kProgress, checkpoint_.empty() ? "none" : checkpoint_));
+  }
+  return write(path_, position);
 }
 
 Status PositionFile::read(const std::string& path, std::string& position) {
