@@ -115,7 +115,17 @@ MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::
   if (options_.makes_compact) {
     if (MaybeFailure failure = make_compact(feed)) return failure;
   }
-  if (position.empty() && session_.empty() && !options_.former_position.empty()) {
+  const bool is_new = position.empty() && session_.empty();
+  // A lost feed may admit anyone without a position, but a reader that stores its positions would
+  // have a former one if it were the consumer.
+  if (is_new && options_.former_position.empty() && options_.acknowledges && !options_.takes_over &&
+      feed.has_consumer.value_or(false) &&
+      (feed.state == "lost" || feed.awaits_copy.value_or(false))) {
+    return Status(StatusCode::kConflict,
+                  "feed " + options_.name +
+                      " has lost changes, and waits for its consumer to read a new copy");
+  }
+  if (is_new && !options_.former_position.empty()) {
     // If that position is of no use any more, the feed decides as for any new consumer.
     MaybeFailure failure = open_session(options_.former_position);
     if (!failure || !(is_history_gone(*failure) || has_code(*failure, "bad_request"))) {

@@ -138,7 +138,7 @@ backup::FeedOptions reading_options(const Arguments& arguments, const ChangePrin
 /// What the user can do if `end` is a loss of changes, or a refusal because of another consumer.
 std::string advice_after(const backup::Failure& end, const Arguments& arguments,
                          bool is_exclusive) {
-  if (backup::has_code(end, "feed_in_use")) {
+  if (backup::has_code(end, "feed_in_use") || end.status().code() == StatusCode::kConflict) {
     return "the feed has another consumer. To look at it, leave out --position-file and "
            "--exclusive. To replace that consumer, which then loses its changes, add --take-over";
   }

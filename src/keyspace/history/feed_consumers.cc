@@ -63,12 +63,19 @@ service::Refusal check_position(const registry::FeedRecord& feed, const WatchPos
                             ": watch exactly the keys of the feed"};
 }
 
+void report_loss(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
+                 FeedSession session, Callback<void(service::Error)> done) {
+  note_discarded_position(ranges, caller, feed.record, session,
+                          [lost = lost_feed_error(feed), done = std::move(done)](
+                              service::Refusal failed) mutable { done(failed.value_or(lost)); });
+}
+
 /// The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh. So
 /// only a current registry that still has the same feed may confirm one.
 void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
-                  uint64_t session, Callback<void(service::Error)> done) {
+                  std::optional<FeedSession> consumer, Callback<void(service::Error)> done) {
   look_up_feed(ranges, caller, feed.name, auth::Role::kAdmin,
-               [before = feed_span_of(feed), session,
+               [&ranges, caller, before = feed_span_of(feed), consumer,
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
                  if (!found.is_ok()) return done(found.error());
                  const FoundFeed& now = found.value();
@@ -76,8 +83,11 @@ void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::Fee
                      now.record.is_compact != before.is_compact) {
                    return done(outdated_feeds_error());
                  }
-                 const bool is_replaced = session != 0 && session != now.record.consumer.session;
-                 done(is_replaced ? taken_over_error(now.record.name) : lost_feed_error(now));
+                 if (!consumer) return done(lost_feed_error(now));
+                 if (consumer->number != 0 && consumer->number != now.record.consumer.session) {
+                   return done(taken_over_error(now.record.name));
+                 }
+                 report_loss(ranges, caller, now, *consumer, std::move(done));
                });
 }
 
@@ -104,7 +114,7 @@ void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                          });
                    });
   };
-  note_restart(ranges, caller, feed, /*clears_owner=*/false,
+  note_restart(ranges, caller, feed,
                [&ranges, caller, span = feed_span_of(feed.record),
                 pinned = std::move(pinned)](service::Refusal refused) mutable {
                  if (refused) return pinned({{*refused}});
@@ -181,17 +191,24 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
     if (opening_.has_position) {
       // The position of a consumer that has never opened the feed has no number.
       const bool is_own = owner <= kUnnamedConsumer || owner == opening_.consumer;
-      if (feed_.health.is_lost) return done_({{lost_feed_error(feed_)}});
       if (!is_own && !opening_.takes_over) return done_({{feed_in_use_error(name_)}});
+      if (feed_.health.is_lost) {
+        return report_loss(ranges_, caller_, feed_, {0, opening_.consumer},
+                           [self = shared_from_this()](service::Error error) {
+                             self->done_({{std::move(error)}});
+                           });
+      }
       return begin_session(is_own ? opening_.consumer : 0, owner);
     }
-    if (owner == 0 || feed_.health.is_lost || opening_.takes_over) return begin_session(0, 0);
+    if (owner == 0 || opening_.takes_over || expects_new_copy(ranges_, feed_)) {
+      return begin_session(0, 0);
+    }
     // The owner may have learned of a loss that the reports do not show yet.
     check_pins(ranges_, caller_, feed_,
                [self = shared_from_this()](const Routed<FoundFeed>& checked) {
                  if (!checked.is_ok()) return self->done_({{checked.error()}});
                  self->feed_ = checked.value();
-                 if (self->feed_.health.is_lost) return self->begin_session(0, 0);
+                 if (expects_new_copy(self->ranges_, self->feed_)) return self->begin_session(0, 0);
                  self->done_({{feed_in_use_error(self->name_)}});
                });
   }
@@ -308,8 +325,13 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
     service::Refusal refused = consumers_upgrade_error(ranges.peers);
     if (!refused) refused = check_position(record, reading.from);
     if (!refused && reading.session != 0) refused = check_session(feed, {reading.session});
-    if (!refused && feed.is_current && feed.health.is_lost) refused = lost_feed_error(feed);
     if (refused) return done({{*refused}});
+    if (feed.is_current && feed.health.is_lost) {
+      if (reading.session == 0) return done({{lost_feed_error(feed)}});
+      return report_loss(
+          ranges, caller, feed, {reading.session},
+          [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
+    }
     WatchSpec spec{record.start,
                    record.end,
                    std::move(reading.from),
@@ -328,7 +350,7 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
       if (reply.error().reason != kCompacted)
         return done({{reply.error()}, std::move(reply.range)});
       confirm_loss(
-          ranges, caller, record, session,
+          ranges, caller, record, session != 0 ? std::optional(FeedSession{session}) : std::nullopt,
           [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
     };
     watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
@@ -345,6 +367,7 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
   look_up_for_reading(ranges_, caller, std::move(name), std::move(check));
 }
 
+// An empty position stands for one of another history, which ends in kCompacted like a loss.
 void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
                         FeedSession session, Router::Done<service::Done> done) {
   auto claim = [&ranges = ranges_, allowed = service::authorized(caller), session,
@@ -352,6 +375,11 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
     const registry::FeedRecord& feed = found.value().record;
+    if (position.empty()) {
+      return confirm_loss(
+          ranges, allowed, feed, session,
+          [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
+    }
     if (service::Refusal refused = check_position(feed, position)) return done({{*refused}});
     auto advance = [&ranges, allowed, feed, session, position = std::move(position),
                     done = std::move(done)](service::Refusal refused) mutable {
@@ -369,7 +397,7 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
           return done({{reply.error()}, std::move(reply.range)});
         }
         confirm_loss(
-            ranges, allowed, feed, session.number,
+            ranges, allowed, feed, session,
             [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
       };
       advance_feed(ranges, allowed, feed_span_of(feed), std::move(position), std::move(advanced));
@@ -386,10 +414,12 @@ void Feeds::restart(const Caller& caller, std::string name, Router::Done<service
     const FoundFeed& feed = found.value();
     if (!feed.is_current) return done({{outdated_feeds_error()}});
     FeedConsumer wanted = feed.record.consumer;
-    if (!feed.health.is_lost || std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
+    if (!feed.health.is_lost ||
+        has_feature(ranges.peers.cluster_version(), Feature::kFeedProgress) ||
+        std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
       return pin_again(ranges, allowed, feed, std::move(done));
     }
-    // The owner of a lost feed has nothing left to lose.
+    // The restart is not recorded, so the owner could not return without a position afterwards.
     set_consumer(
         ranges, allowed, feed.record, wanted,
         [&ranges, allowed, feed, done = std::move(done)](const ChangeReply& reply) mutable {

@@ -74,11 +74,10 @@ void pin_created_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed
            });
 }
 
-/// If this restarts a lost feed, its consumer must be able to open it without a position.
 void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                  Router::Done<FeedStatus> done) {
   note_restart(
-      ranges, caller, feed, /*clears_owner=*/true,
+      ranges, caller, feed,
       [&ranges, caller, found = feed, done = std::move(done)](service::Refusal refused) mutable {
         if (refused) return done({{unfinished_feed_error(*refused)}});
         const auto known = ranges.service.administration().known_feeds();
