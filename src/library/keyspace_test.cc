@@ -502,13 +502,15 @@ TEST_F(KeyspaceTest, NodeThatStops_ReleasesAWatcher_AndRefusesLaterCalls) {
 TEST_F(KeyspaceTest, CommitWithoutAMajority_IsResolvedLaterOnAnotherNode) {
   Keyspace keys = start(options(1));
   start(options(2));
+  start(options(3));
   const GroupId range = value_of(keys.ranges()).front().group;
   ASSERT_TRUE(comes_true([&] {
     const auto status = nodes_[0]->group_status(range);
-    return status && std::ranges::count(status->members, true, &GroupMember::voter) == 2 &&
+    return status && std::ranges::count(status->members, true, &GroupMember::voter) == 3 &&
            keys.add("n", 0);
   }));
   nodes_[1].reset();
+  nodes_[2].reset();
   const auto add = [](OptimisticTransaction& txn) {
     txn.add("n", 1);
     return Status::ok();

@@ -18,7 +18,7 @@ TEST(SelfReport, Bytes_AreGolden) {
       "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
       "\0\0"s;
   EXPECT_EQ(encode(sample_report()), golden);
-  EXPECT_EQ(decode_self_report(golden + std::string(83, '\0') + "a later field"), sample_report());
+  EXPECT_EQ(decode_self_report(golden + std::string(91, '\0') + "a later field"), sample_report());
   for (size_t size = 0; size < golden.size(); ++size) {
     EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
   }
