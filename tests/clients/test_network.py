@@ -11,6 +11,7 @@ import pytest
 from driver import REPLY_DEADLINE_S, Driver, at_once, environment_with, outcome
 from fault_proxy import Fault
 from harness import BIN, PORTS, STEADY, Cluster, eventually
+from networks import Network
 
 
 @pytest.fixture(scope="module")
@@ -95,6 +96,30 @@ def test_Addresses_OfOneName_FailSeparately(drivers, node, records, new_proxy, p
 
     ports = {driver: PORTS.take() for driver in drivers}
     at_once(check, drivers)
+
+
+def test_Name_ThatTheNodeRefuses_IsExplained(drivers, records, new_cluster, prefix):
+    def check(driver):
+        db = driver.open([f"refused.test:{confined.api_port}"], timeout=1)
+        message = db.failure("get", prefix).message
+        assert "-allowed_hosts" in message and "running" not in message, (driver.language, message)
+
+    confined = new_cluster(flags=STEADY).start(1)[1]
+    records["refused.test"] = ["127.0.0.1"]
+    at_once(check, drivers)
+
+
+def test_Node_ThatServesOnlyItsMachine_IsExplained(drivers, new_cluster, prefix):
+    def check(driver):
+        error = driver.open([f"{far.address}:{far.api_port}"], timeout=5).failure("get", prefix)
+        assert (error.kind, error.code) == ("Forbidden", "local_only"), error
+        assert "-insecure" in error.message, error
+
+    with Network(1) as network:
+        far = new_cluster(network=network).add(1)
+        far.env = {"MULTIRAFT_INSECURE": "false"}
+        far.start().wait_ready()
+        at_once(check, drivers)
 
 
 def test_Multiraftctl_PassesOverAFrozenAddress_AndVerifiesTheName(node, records, new_cluster):

@@ -7,7 +7,7 @@ from collections.abc import Awaitable
 
 from . import _policy as policy
 from ._addresses import NEVER, Address
-from ._cluster import OtherRequest, WrongCluster
+from ._cluster import OtherRequest, RefusedName, WrongCluster
 from ._connection import Interrupted
 from ._gate import Gate
 from ._http import EncodedResponse
@@ -518,6 +518,8 @@ class Call:
         elif has(ssl.SSLError):
             code, advice = "tls", "check that the nodes use TLS and accept the client certificate"
         causes = "; ".join(f"{address}: {failure}" for address, failure in known.items())
+        if has(RefusedName) and not cluster.current:
+            return Unavailable(f"the node does not accept this host name ({causes})", code)
         if has(EncodedResponse):
             advice = "turn off compression in the proxy, which ignores Accept-Encoding: identity"
             return Unavailable(f"cannot read the response ({causes}): {advice}", "encoded_response")

@@ -29,6 +29,10 @@ class WrongCluster(ConnectionError):
     """A node of another cluster has responded."""
 
 
+class RefusedName(ConnectionError):
+    """A node does not accept the host name of an endpoint."""
+
+
 class OtherRequest(ConnectionError):
     """The response has the id of another request."""
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._addresses import NEVER, Address
-from ._cluster import Cluster
+from ._cluster import Cluster, RefusedName
 from ._connection import Connection, Interrupted
 from ._credentials import Credentials
 from ._messages import parse_object
@@ -285,8 +285,9 @@ class Prober:
         cluster, address = self._cluster, exchange.address
         status = exchange.response.status
         if status != 200:
-            detail = document_of(exchange).get("detail", "")
-            failure = ConnectionError(f"/livez has returned status {status}: {detail}")
+            problem = document_of(exchange)
+            kind = RefusedName if problem.get("code") == "unknown_host" else ConnectionError
+            failure = kind(f"/livez has returned status {status}: {problem.get('detail', '')}")
             cluster.mark_down(address, failure, time)
             return
         address.offers_bundles = exchange.response.fields.get("multiraft-bundles") == "true"
