@@ -76,6 +76,15 @@ def test_Sigterm_SavesALastPoint_AndTheGroupsThatChanged(
     assert record["restore_point"] == location.points(node)[-1] and not record["follower"]
 
 
+def test_RestoreFlag_PointsToTheCommandForContinuousBackups(
+        new_cluster: NewCluster, node: Node, location: Location, tmp_path: pathlib.Path) -> None:
+    location.follow([node], *QUICKLY)
+    location.next_point(node)
+    target = new_cluster().add(1).start([f"-restore={tmp_path / 'backup'}"])
+    assert target.wait_exit() == 3
+    assert f"multiraftctl backup restore {tmp_path / 'backup'}" in target.tail()
+
+
 def test_MissingMount_IsRefused_UntilTheBackupIsForgotten(
         node: Node, location: Location, tmp_path: pathlib.Path) -> None:
     follower = location.follow([node], *QUICKLY, "--max-age", "5s")

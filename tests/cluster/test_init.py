@@ -59,6 +59,16 @@ def test_Init_CannotBeLeftInAUnitOrAConfiguration(new_cluster, tmp_path):
     assert not (disk / "init").exists()
 
 
+def test_CheckConfig_NamesTheMissingInit_WithoutFailing(new_cluster):
+    node = first_node(new_cluster)
+    check = [*node.command()[1:], "-check_config"]
+    status, said = run_to_exit(check)
+    assert status == 0 and "would not start yet" in said and "multiraft -init" in said, said
+    assert init(node)[0] == 0
+    status, said = run_to_exit(check)
+    assert status == 0 and "the configuration is valid\n" in said, said
+
+
 def test_Bootstrap_NeedsNoInit(new_cluster):
     node = first_node(new_cluster)
     assert node.start().wait_exit() == 3

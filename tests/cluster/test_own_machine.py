@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 import http_client
-from harness import BIN, PORTS, eventually, run_to_exit
+from harness import BIN, PORTS, eventually, launch, run_to_exit
 from networks import Network
 from stores import Store, b64, start_with_stores
 
@@ -65,10 +65,48 @@ def test_OtherMachine_IsToldWhy_OnEveryPort(net, new_cluster):
         grpc.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + first_call)
         assert REASON.encode() in grpc.makefile("rb").read()
 
+    done = ctl(api, "health", "--exit-when-healthy")
+    assert done.returncode == 7 and done.stderr.count("local_only") == 1, done
+
     joiner = cluster.add(2, join=node).start()
     assert joiner.wait_exit() == 4
     assert REASON in joiner.tail()
     node.wait_logged("connection refused")
+    lines = [line for line in node.tail(1000).splitlines() if "another machine refused" in line]
+    assert all(f"{net.subnet}.254:" in line and "-insecure" in line for line in lines), lines
+    assert {"group=7" in line for line in lines} == {True, False}, lines
+
+
+def test_RefusedClients_DoNotFillTheLog(net, new_cluster):
+    node = start_local_only(new_cluster(network=net).add(1, flags=["-workers=1"]))
+    for _ in range(50):
+        assert node.request("GET", "/v1/cluster").status == 403
+    assert node.stop() == 0
+    assert 1 <= node.log_path.read_text().count("another machine refused") <= 5
+
+
+@pytest.mark.parametrize("host", ["", "127.0.0.1"])
+@pytest.mark.parametrize("local", [1, 2], ids=["first", "joining"])
+def test_Join_AcrossMachines_NeedsAdvertisedHosts(net, new_cluster, local, host):
+    cluster = new_cluster(network=net)
+    first = cluster.add(1)
+    joiner = cluster.add(2, join=first)
+    wrong = cluster[local]
+    wrong.host = ""
+    wrong.flags.append(f"-advertise_raft={host}:{wrong.raft_port}")
+    first.start().wait_ready()
+    assert joiner.start().wait_exit() == 4
+    for text in (f"node {local} advertises", "-advertise_raft", "-advertise_api"):
+        assert text in joiner.tail()
+    assert first.ask("GET", "/v1/nodes/2").status == 404
+
+    wrong.kill()
+    wrong.flags[-1] = f"-advertise_raft={wrong.address}:{wrong.raft_port}"
+    for node in cluster:
+        if not node.is_alive():
+            node.start()
+        node.wait_ready()
+    cluster.wait_pair(1)
 
 
 def test_PermissiveNode_IsNoMoreOpenThanBefore(net, new_cluster):
@@ -140,3 +178,13 @@ def test_WebPage_UnderAnotherName_IsRefused(new_cluster, flags):
         assert answer.status == status, headers
     form = {"Origin": "http://page.example", "Content-Type": "text/plain"}
     assert cluster[1].request("POST", "/1", {"Key": "k", "Value": "v"}, form).status == 403
+
+
+def test_FullNameOfTheMachine_IsKnown(net, new_cluster, tmp_path):
+    node = new_cluster().add(1)
+    (tmp_path / "hosts").write_text(f"127.0.0.1 own.corp.example {socket.gethostname()}\n")
+    with_hosts = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"']
+    node.process = launch([*with_hosts, tmp_path / "hosts", *node.command()], node.log_path)
+    node.wait_ready()
+    for name, status in (("own.corp.example:9090", 200), ("other.corp.example:9090", 421)):
+        assert node.request("GET", "/v1/cluster", headers={"Host": name}).status == status, name
