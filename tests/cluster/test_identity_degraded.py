@@ -16,7 +16,7 @@ from credentials import Company, api_identity, connect
 from degraded_states import STATES, Site, problem_codes, stalled_worker
 from harness import STEADY, eventually
 from stores import b64, etcd_host
-from test_identity import REVOCATIONS, add_user, open_watch, read_to_end
+from test_identity import REVOCATIONS, add_user, open_watch, read_to_end, wait_reported
 
 WHOAMI = "/v1/auth/whoami"
 UNCONFIRMED = "Multiraft-Unconfirmed-Nodes"
@@ -263,6 +263,11 @@ def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -
         assert "3" in said.partition("have not confirmed it: ")[2].split(".")[0]
         assert "more seconds" in said and "security confirm" in said
 
+    for grants in ("reader:1:a/b", "reader:1:a/b", "writer:*:a/,monitor", "operator,writer:*"):
+        assert company.ctl("user", "set", "new", grants) == ""
+    for grants in ("operator,writer:*:a/", "operator,writer:1:a/", "operator,reader:1:a/"):
+        company.ctl("user", "set", "new", grants, status=8)
+
     for command in (("get", "k"), ("put", "k", "v"), ("backup", "save", cert.with_name("backup"))):
         said = company.ctl_as(cert, key, "--endpoints", first.url, *command, status=7)
         assert "certificate is revoked" in said
@@ -283,6 +288,27 @@ def test_NodeThatHandlesItsOwnRemoval_LeavesTheConfirmationToAnother(new_cluster
     said = company.ctl("--endpoints", nodes[3].url, "node", "remove", 4, "--yes", "--force",
                        status=8)
     assert "have not confirmed it: 3" in said
+
+
+def test_NodeRemovedWithoutItsKnowledge_IsNamedByLaterWithdrawals(new_cluster: Any) -> None:
+    company = Company(new_cluster(flags=[*STEADY, "-workers=1"], security="strict"))
+    shared = company.node_pair()
+    pairs = [shared, shared, company.node_pair(), company.node_pair(), company.node_pair()]
+    first, *_, fifth = (company.start_node(*each) for each in enumerate(pairs, 1))
+    company.cluster.wait_formed()
+    wait_reported(first, pairs)
+    company.ctl("user", "set", "ops", "operator")
+    operator = (*Pair("ops", company.users).write(company.cluster.folder), "--endpoints", first.url)
+
+    assert "will be revoked" in company.ctl_as(*operator, "node", "remove", 4, "--yes")
+    said = company.ctl_as(*operator, "node", "remove", 2, "--yes", status=8)
+    assert "keeps its access" in said
+    assert company.ctl_as(*operator, "security", "confirm") == ""
+
+    fifth.kill()
+    company.ctl("node", "remove", 5, "--yes")
+    for command in (("user", "remove", "ops"), ("security", "confirm")):
+        assert "have not confirmed it: 5." in company.ctl(*command, status=8)
 
 
 def test_Connection_EndsWhenItsCertificateExpires(new_cluster: Any) -> None:

@@ -104,6 +104,8 @@ def roles_for(method, path):
     # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
     if path.startswith(("/v1/auth/whoami", "/v1/bundle", "/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]
+    if (method, path) == ("GET", "/v1/auth/revocations"):
+        return ["operator", "admin"]
     if re.search(r"^/v1/(auth|unsafe)/|/load$|/set-aside", path):
         return ["admin"]
     if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:

@@ -58,6 +58,11 @@ class TrustLinkTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.run_until([&] { return cluster_.ready(id); }));
   }
 
+  void remove(uint64_t id) {
+    ASSERT_TRUE(cluster_.propose(1, registry::RemoveNode{NodeId(id), {}}).is_ok());
+    ASSERT_TRUE(cluster_.run_until([&] { return !cluster_.view(1).node(NodeId(id)); }));
+  }
+
   std::vector<NodeId> unconfirmed() { return ask_all_nodes().nodes; }
   Unconfirmed ask_all_nodes() {
     std::optional<Unconfirmed> nodes;
@@ -137,6 +142,42 @@ TEST_F(TrustLinkTest, MajorityThatMeetsAgainWithoutALeader_AdmitsUsersAgain) {
 TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimit) {
   for (uint64_t id = 4; id <= 5; ++id) start(id);
   for (uint64_t id = 3; id <= 5; ++id) cluster_.node(id).connected = false;
+  EXPECT_EQ(ask_all_nodes().seconds_max, std::nullopt);
+}
+
+TEST_F(TrustLinkTest, NodeRemovedWithoutItsKnowledge_IsUnconfirmedUntilItRefusesUsers) {
+  cluster_.node(3).connected = false;
+  remove(3);
+  const Unconfirmed found = ask_all_nodes();
+  EXPECT_THAT(found.nodes, ElementsAre(NodeId(3)));
+  ASSERT_GT(found.seconds_max, 0U);
+  cluster_.run_for(*found.seconds_max * env::kSecond);
+  EXPECT_TRUE(nodes_[3].is_behind);
+  cluster_.run_for(2 * env::kSecond);
+  EXPECT_THAT(unconfirmed(), IsEmpty());
+}
+
+TEST_F(TrustLinkTest, NodeThatKnowsOfItsRemoval_NeedNotConfirm) {
+  remove(3);
+  EXPECT_THAT(unconfirmed(), IsEmpty());
+}
+
+TEST_F(TrustLinkTest, LeavingNodeThatIsPartitioned_RefusesUsersWithinFiveSeconds) {
+  ASSERT_TRUE(cluster_.propose(1, registry::RemoveNode{NodeId(3), {}}).is_ok());
+  const auto is_leaving = [&] {
+    return cluster_.view(3).node(NodeId(3))->state == registry::NodeState::kLeaving;
+  };
+  ASSERT_TRUE(cluster_.run_until(is_leaving));
+  cluster_.node(3).connected = false;
+  EXPECT_TRUE(cluster_.run_until([&] { return nodes_[3].is_behind; }, 5 * env::kSecond));
+}
+
+TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimitAfterOneOfThemIsRemoved) {
+  for (uint64_t id = 4; id <= 7; ++id) start(id);
+  cluster_.run_for(10 * env::kSecond);
+  for (uint64_t id = 4; id <= 7; ++id) cluster_.node(id).connected = false;
+  remove(7);
+  cluster_.run_for(60 * env::kSecond);
   EXPECT_EQ(ask_all_nodes().seconds_max, std::nullopt);
 }
 
