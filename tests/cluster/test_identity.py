@@ -264,7 +264,9 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
     assert fourth.start().wait_exit() == 4
     fourth.wait_logged("has revoked this node's certificate")
 
-    assert "will be revoked" in company.ctl("node", "remove", 3, "--yes")
+    # The others cannot know that node 4 has stopped, and it would accept the key of node 3.
+    said = company.ctl("node", "remove", 3, "--yes", status=8)
+    assert "will be revoked" in said and "have not confirmed it: 4." in said
     assert third.wait_exit() == 0
     assert "keeps its access" in company.ctl("node", "remove", 2, "--yes", status=8)
     assert twin.wait_exit() == 0

@@ -176,7 +176,8 @@ def rotate(rig: Rig) -> None:
             clients.publish()
     for user, old_id in list(clients.token_ids.items()):
         clients.issue_token(user)
-        cluster.run("token", "revoke", user, old_id, done_if="no_such_token")
+        # A lost node that an earlier step has just removed cannot confirm this.
+        cluster.run("token", "revoke", user, old_id, done_if="no_such_token|change is committed")
 
 
 def back_up(rig: Rig) -> None:
