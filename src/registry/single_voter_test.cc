@@ -75,22 +75,22 @@ TEST_F(SingleVoter, DiscardedNode_ThatIsRemovedAfterTheThirdHasJoined_LeavesOneV
 }
 
 TEST_F(SingleVoter, NodeThatIsRemovedDuringItsPromotion_LeavesOneVoter) {
-  constexpr uint64_t kRange = kFirstRangeGroup.value;
+  constexpr uint64_t kGrowingRange = kFirstRangeGroup.value;
   run(managed_group());
   run(EnableRanges{{NodeId(1)}});
   run(testing::join(3));
-  for (const uint64_t group : {uint64_t{9}, kRange}) {
+  for (const uint64_t group : {uint64_t{9}, kGrowingRange}) {
     add_learner(group);
     add_learner(group, 3);
   }
-  for (const uint64_t group : {uint64_t{9}, kRange}) {
+  for (const uint64_t group : {uint64_t{9}, kGrowingRange}) {
     const PlaceReplicas promotion{
         GroupId(group), places_of(apply_.group(group)), {{NodeId(2)}, {NodeId(3)}}};
     ASSERT_TRUE(apply_(promotion).changed);
   }
   run(RemoveNode{NodeId(2), {NodeId(1), NodeId(3)}});
   EXPECT_THAT(apply_.voters(9), ElementsAre(1));
-  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1));
+  EXPECT_THAT(apply_.voters(kGrowingRange), ElementsAre(1));
 }
 
 TEST_F(SingleVoter, FutureVoter_ThatIsLostInAnotherWay_LeavesOneVoter) {
