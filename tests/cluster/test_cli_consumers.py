@@ -197,6 +197,35 @@ def test_ProgramThatKnowsOnlyCheckpoints_GetsAnInterruptedBacklogAgain(
     assert {line[0] for line in lines} == {"resume", "put", "checkpoint"}
 
 
+def test_RunThatResumesBetweenCheckpoints_SaysSo_OrIsRefused(
+        node: Node, start: Start, tmp_path: pathlib.Path) -> None:
+    file = tmp_path / "position"
+    words = ("feed", "read", "between", "--position-file", file)
+
+    def errors_until_resume(*options: str) -> str:
+        reader = start([node], *words, *options)
+        lines_until(reader, "resume")
+        reader.kill()
+        return str(finish(reader)[2])
+
+    ctl(node, "feed", "create", "between", "between/")
+    fill(node, "between/", 4000, "v" * 1000)
+    reader = start([node], *words)
+    lines_until(reader, "put")
+    with pytest.raises(subprocess.TimeoutExpired):
+        reader.wait(1.1)  # The pipe is full, and positions are offered once per second.
+    await_position(file, lines_until(reader, "progress")[-1][1])
+    kill(reader)
+    assert "begin again with --checkpoints-only" in errors_until_resume()
+    assert errors_until_resume("--progress") == ""
+    assert f"delete {file}" in ctl(node, *words, "--checkpoints-only", status=2)
+
+    reader = start([node], *words)
+    catch_up(reader, file)
+    kill(reader)
+    assert errors_until_resume() == errors_until_resume("--checkpoints-only") == ""
+
+
 def test_FirstCopy_ReleasesWhatItHasPassed_BeforeItEnds(
         new_cluster: NewCluster, start: Start, tmp_path: pathlib.Path) -> None:
     node = new_cluster(flags=STEADY).add(1).start().wait_ready()

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 from contents import get_json
+from feed_copy import FeedCopy
 from harness import STEADY, Node, eventually
 from history import Snapshot, acknowledge
 from lockers import launcher
@@ -61,6 +62,67 @@ def test_Looks_KeepTheAlarm_AndSoDoesAnOldPosition(node: Node) -> None:
     assert "awaits_copy" not in get_json(node, path) and not is_alarmed(node, "looked")
 
 
+@pytest.mark.parametrize("way", ["open", "read", "ack", "history", "restart", "creation"])
+def test_LostFeed_AdmitsNobodyWithoutAPosition_UntilItsConsumerHasHad410(
+        node: Node, way: str) -> None:
+    name = f"kept-{way}"
+    path = f"/v1/feeds/{name}"
+    ctl(node, "feed", "create", name, f"{name}/")
+    former, own = FeedCopy(name), FeedCopy(name)
+    for copy in former, own:
+        assert copy.open(node, take_over=True).status == 200
+        copy.catch_up(node)
+        assert copy.acknowledge(node).status == 204
+    lose(node, name)
+    if way in ("creation", "restart"):  # Otherwise the history of watches still has the changes.
+        assert node.stop() == 0
+        node.start().wait_ready()
+    if way == "creation":
+        ctl(node, "feed", "create", name, f"{name}/")
+    elif way == "restart":  # A library without options does this.
+        assert node.ask("POST", f"{path}/restart").status == 204
+        with Snapshot(node, prefix=f"{name}/") as keys:
+            assert acknowledge(node, name, keys.position).json()["code"] == "feed_in_use"
+    else:
+        assert node.ask("POST", f"{path}/read", {}).status == 410
+    for stranger in former, FeedCopy(name):
+        assert stranger.open(node).json()["code"] == "feed_in_use"
+    assert is_alarmed(node, name)
+
+    if way == "history":  # As after a recovery.
+        own.position = "0" * 16 + ":" + str(own.position).partition(":")[2]
+    if way in ("open", "history"):
+        assert own.open(node).status == 410
+    elif way == "ack":
+        assert own.acknowledge(node).status == 410
+    else:
+        with own.stream(node) as events:
+            assert events.status == 410
+    own = FeedCopy(name)
+    assert own.open(node).status == 200
+    own.catch_up(node)
+    assert own.acknowledge(node).status == 204
+    assert FeedCopy(name).open(node).json()["code"] == "feed_in_use"
+    eventually(lambda: name not in problems(node).get("feed_lost", ""), "the alarm ends")
+
+
+def test_NewPositionFile_GetsNoLostFeed_EvenAfterItsConsumerHasHad410(
+        node: Node, start: Start, tmp_path: pathlib.Path) -> None:
+    file = tmp_path / "position"
+    words = ("feed", "read", "waiting", "--position-file")
+    ctl(node, "feed", "create", "waiting", "waiting/")
+    reader = start([node], *words, file)
+    catch_up(reader, file)
+    await_consumer(node, "waiting")
+    kill(reader)
+    lose(node, "waiting")
+    assert "--reset-if-lost" in ctl(node, *words, file, status=4)
+    assert "--take-over" in ctl(node, *words, tmp_path / "other", status=4)
+    assert is_alarmed(node, "waiting")
+    catch_up(start([node], *words, file, "--reset-if-lost"), file)
+    eventually(lambda: "waiting" not in problems(node).get("feed_lost", ""), "the alarm ends")
+
+
 def test_RepeatedCreation_AndHalfACopy_KeepTheAlarm(
         node: Node, start: Start, tmp_path: pathlib.Path) -> None:
     file = tmp_path / "position"
@@ -75,9 +137,8 @@ def test_RepeatedCreation_AndHalfACopy_KeepTheAlarm(
     ctl(node, "feed", "create", "billing", "billing/")
     assert is_alarmed(node, "billing")
 
-    # Like a library after `Compacted`, it has nothing to prove that it is the consumer.
-    for each in tmp_path.glob("position*"):
-        each.unlink()
+    assert "--take-over" in ctl(node, *words[:-1], tmp_path / "other", status=4)
+    file.unlink()
     reader = start([node], *words)
     lines_until(reader, "put")
     await_consumer(node, "billing")
