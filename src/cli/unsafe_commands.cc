@@ -93,7 +93,7 @@ void explain_losses(Session& session, const json::value& answer, bool removes, u
   }
   if (const json::array& removed = list_in(answer, "removed"); !removed.empty()) {
     session.complain("the nodes " + json::serialize(removed) +
-                     " leave the cluster; they can join again with empty state directories");
+                     " leave the cluster; to join again, they need empty state directories");
   }
 }
 

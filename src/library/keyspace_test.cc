@@ -467,7 +467,7 @@ TEST_F(KeyspaceTest, LostKeys_AreClosedUntilTheLossIsAccepted) {
   }));
   value_of(start(options(4)).put("a", "lost"));
   ASSERT_THAT(nodes_[3]->groups(), ElementsAre(GroupId(1)));
-  for (const size_t index : {3, 2, 1, 0}) nodes_[index].reset();
+  for (const size_t index : {3U, 2U, 1U, 0U}) nodes_[index].reset();
 
   Options alone = options(4);
   alone.force_new_cluster = true;

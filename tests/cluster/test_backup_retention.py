@@ -62,7 +62,8 @@ def test_ShorterKeep_DeletesNothing_UntilExpireIsConfirmed(node: Node, location:
         for keep in "6m", "23h59m":
             assert SHORT in location.run(node, *words, "--keep", keep, status=2).stderr
     assert f"from {oldest}" in location.run(node, "expire", "--keep=1s", SHORT, status=2).stderr
-    plan = json.loads(location.run(node, "expire", "--keep=1s", SHORT, "--dry-run", "-o", "json").stdout)
+    dry_run = location.run(node, "expire", "--keep=1s", SHORT, "--dry-run", "-o", "json")
+    plan = json.loads(dry_run.stdout)
     assert plan["deleted"]["from"] == location.points(node)[0] == oldest
     location.run(node, "expire", "--keep=1s", SHORT, "--yes")
     assert location.points(node)[0] >= plan["kept"]["from"] > oldest
@@ -84,7 +85,8 @@ def test_RestoreThatWaitsForItsConfirmation_KeepsItsPoint(node: Node, location: 
             assert restore.stderr and any("This will" in line for line in restore.stderr)
             follower.send_signal(signal.SIGCONT)
             location.wait_logged(follower, "a restore still needs")
-            assert "--ignore-holds" in location.run(node, "expire", "--keep=2s", SHORT, "--yes").stderr
+            expiry = location.run(node, "expire", "--keep=2s", SHORT, "--yes")
+            assert "--ignore-holds" in expiry.stderr
             os.write(terminal, b"yes\n")
             assert restore.wait(60) == 0
         finally:

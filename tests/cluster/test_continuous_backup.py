@@ -295,7 +295,7 @@ def test_KeysThatAPartialRestoreLoads_ReachTheBackup(new_cluster, node, location
 
 def test_Retention_RemovesOldBases_AndALostFileLeadsToANewOne(
         new_cluster, node, location, directory):
-    follower = location.follow([node], "--every", "100ms", "--base-every", "1s", "--keep", "2s", SHORT)
+    follower = location.follow([node], "--every", "100ms", "--base-every=1s", "--keep=2s", SHORT)
     put(node, b"a")
     oldest = location.next_point(node)
 

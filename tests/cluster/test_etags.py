@@ -155,7 +155,7 @@ def test_Grants_NeedTheirGroup_AndEndWithIt(newest: Any) -> None:
     assert grants_of(node, "tenant") == [{"role": "monitor"}]
 
 
-def test_OrphanedGrants_SurviveNeitherARestoreNorTheUpgrade(new_cluster: Any, tmp_path: Any) -> None:
+def test_OrphanedGrants_SurviveNeitherARestoreNorTheUpgrade(new_cluster, tmp_path):
     cluster = new_cluster()
     old = cluster.add(1)
     old.env["MULTIRAFT_HOLD_CLUSTER_VERSION"] = "6"

@@ -53,7 +53,8 @@ def test_OtherMachine_IsToldWhy_OnEveryPort(net, new_cluster):
     assert ctl(api, "get", "k", namespace=node.namespace).stdout.strip() == "secret"
 
     def read_store():
-        with contextlib.closing(http.client.HTTPConnection(node.address, port, timeout=10)) as store:
+        connection = http.client.HTTPConnection(node.address, port, timeout=10)
+        with contextlib.closing(connection) as store:
             with contextlib.suppress(ConnectionRefusedError):
                 return http_client.exchange(store, "POST", "/v3/kv/range", {"key": b64("k")})
         return None
