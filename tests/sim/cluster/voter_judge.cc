@@ -244,6 +244,8 @@ std::string VoterJudge::judge_leavers(const registry::RegistryView& view,
   if (places < std::min(before.size(), wanted)) {
     return loss + ", although the registry wants " + std::to_string(wanted);
   }
+  // A group that has not grown yet has two voters for a moment when its only one moves.
+  if (intent.voters == 1 && intent.voters_before == 1) return "";
   // The registry itself may be wrong.
   if (places + withdrawn < std::min(before.size(), kVotersOfTheRule) &&
       !was_asked_to_shrink(group.id)) {
