@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/range_recovery.h"
+#include "backup/source.h"
 #include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/location.h"
@@ -195,6 +197,16 @@ std::string advice_after_damage(bool needs_base, bool is_reported) {
          "request one, or run backup now --wait";
 }
 
+/// kConflict if the point lacks keys that were closed as lost. A restore reads the same registry.
+Status check_point_has_keys(storage::Storage& location, const continuous::RestorePlan& plan) {
+  const auto directory = storage::subdirectory(location, plan.registry_directory());
+  const auto source = backup::open_archive(*directory);
+  if (!source) return source.status();
+  const Result<registry::RegistryView> saved = (*source)->read_registry();
+  if (!saved) return saved.status();
+  return backup::check_no_lost_keys("the restore point " + time_text(plan.point.time_ms), *saved);
+}
+
 }  // namespace
 
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
@@ -249,7 +261,14 @@ Exit verify_continuous(Session& session, const Arguments& arguments, storage::St
   }
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
   if (catalog->periods().empty()) return Exit::kNotFound;
-  if (warn_of_missing_groups(session, catalog->plan(std::nullopt))) return Exit::kUnhealthy;
+  const Result<continuous::RestorePlan> newest = catalog->plan(std::nullopt);
+  const bool lacks_groups = warn_of_missing_groups(session, newest);
+  const Status whole = newest ? check_point_has_keys(location, *newest) : Status::ok();
+  if (whole.code() == StatusCode::kConflict) {
+    return session.fail(Exit::kUnhealthy, whole.message() + ". Keep a backup from before the loss");
+  }
+  if (!whole) return explain_backup_error(session, whole);
+  if (lacks_groups) return Exit::kUnhealthy;
   return session.fail(Exit::kOk, "all files are intact");
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/range_groups.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 #include "service/restore_gate.h"
 
 namespace multiraft::service {
@@ -38,6 +39,14 @@ uint64_t loss_at_key(const NodeServiceContext& context, GroupId group, std::stri
 uint64_t loss_in_command(const NodeServiceContext& context, GroupId group,
                          std::string_view command) {
   if (!may_have_lost_keys(context, group) || kv::is_load(command)) return 0;
+  if (kv::adds_pin(command)) {
+    // A snapshot would still lack the keys after a restore has opened them. A backup records that.
+    const auto added = kv::decode_pin_command(command);
+    if (!added || added->pin.is_feed() || (added->pin.facts && added->pin.facts->is_backup)) {
+      return 0;
+    }
+    return loss_in_span(context, group, added->pin.start, added->pin.end);
+  }
   const SharedBytes entry = as_log_entry(command);
   kv::CommandView decoded;
   if (kv::decode_command(entry, decoded) != kv::ResultCode::kApplied) return 0;

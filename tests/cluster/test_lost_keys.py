@@ -33,7 +33,7 @@ def lose_keys(new_cluster: Callable[..., Cluster]) -> Node:
     return node
 
 
-def test_FirstCopy_IsRefused_AndAnUnrelatedBackupOpensNothing(
+def test_FirstCopyAndSnapshot_AreRefused_AndAnUnrelatedBackupOpensNothing(
     new_cluster: Callable[..., Cluster], tmp_path: pathlib.Path
 ) -> None:
     node = lose_keys(new_cluster)
@@ -43,10 +43,19 @@ def test_FirstCopy_IsRefused_AndAnUnrelatedBackupOpensNothing(
         refused = node.ask("POST", f"/v1/feeds/all/{step}", {}, again=())
         assert refused.status == 503 and refused.json()["code"] == "fenced", refused
     assert node.ask("POST", "/v1/feeds/other/open", {}).status == 200
+    ctl(node, "feed", "create", "backup-mine")
+    refused = node.ask("POST", "/v1/feeds/backup-mine/read", {}, again=())
+    assert refused.status == 503 and refused.json()["code"] == "fenced", refused
+
+    # A snapshot would still lack the keys once they are restored.
+    refused = node.ask("POST", "/v1/snapshots", {}, again=())
+    assert refused.status == 503 and refused.json()["code"] == "fenced", refused
+    assert refused.json()["retryable"] is False
+    assert node.ask("POST", "/v1/snapshots", {"prefix": "a"}).status in (200, 201)
 
     # A command that retried would outlast the test.
     assert node.request("GET", "/v1/kv/m1").json()["retryable"] is False
-    for command in (["get", "m1"], ["put", "m1", "new"]):
+    for command in (["get", "m1"], ["put", "m1", "new"], ["snapshot", "create"], ["export"]):
         done = subprocess.run([*ctl_words([node]), "--timeout", "600", *command],
                               capture_output=True, text=True, check=False, timeout=30)
         assert done.returncode != 0 and "--accept-loss" in done.stderr, done
@@ -61,6 +70,7 @@ def test_FirstCopy_IsRefused_AndAnUnrelatedBackupOpensNothing(
     assert [node.request("GET", f"/v1/kv/{key}").status for key in ("b", "m1")] == [200, 503]
     ctl(node, "fence", "lift", "lost", "--accept-loss")
     assert node.ask("POST", "/v1/feeds/all/open", {}).status == 200
+    assert node.ask("POST", "/v1/snapshots", {}).status in (200, 201)
 
 
 def test_BackupWhileKeysAreClosed_IsRestoredOnlyAsPartial(
@@ -74,6 +84,7 @@ def test_BackupWhileKeysAreClosed_IsRestoredOnlyAsPartial(
     with Location(tmp_path / "continuous", tmp_path) as location:
         location.wait_logged(location.follow([node]), "saved the base")
         location.next_point(node)
+        assert LACKS in location.run(node, "verify", status=8).stderr
         assert LACKS in location.run(target, "restore", "--yes", status=4).stderr
         assert LACKS in ctl(target, "backup", "restore", saved, "--yes", status=4)
         assert not get_json(target, "/v1/kv")["items"]
