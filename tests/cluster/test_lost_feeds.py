@@ -47,7 +47,8 @@ def test_Looks_KeepTheAlarm_AndSoDoesAnOldPosition(node: Node) -> None:
     with Snapshot(node, prefix="looked/") as before:
         lose_after = before.position
     lose(node, "looked")
-    assert "only its consumer" in ctl(node, "feed", "read", "looked", status=4)
+    for options in [], ["--reset-if-lost"]:
+        assert "only its consumer" in ctl(node, "feed", "read", "looked", *options, status=4)
     assert node.ask("POST", f"{path}/read", {}).status == 410
     assert get_json(node, path)["state"] == "lost"
 
@@ -62,10 +63,12 @@ def test_Looks_KeepTheAlarm_AndSoDoesAnOldPosition(node: Node) -> None:
     assert "awaits_copy" not in get_json(node, path) and not is_alarmed(node, "looked")
 
 
-@pytest.mark.parametrize("way", ["open", "read", "ack", "history", "restart", "creation"])
-def test_LostFeed_AdmitsNobodyWithoutAPosition_UntilItsConsumerHasHad410(
-        node: Node, way: str) -> None:
-    name = f"kept-{way}"
+@pytest.mark.parametrize("before", ["nothing", "creation", "opening"])
+@pytest.mark.parametrize("has_session", [True, False])
+def test_Consumer_ThatHasHadNo410_GetsItsLostFeedWithoutAPosition(
+        node: Node, has_session: bool, before: str) -> None:
+    """It follows the advice of health, or its library has found the loss in the feed's state."""
+    name = f"kept-{has_session}-{before}"
     path = f"/v1/feeds/{name}"
     ctl(node, "feed", "create", name, f"{name}/")
     former, own = FeedCopy(name), FeedCopy(name)
@@ -74,36 +77,25 @@ def test_LostFeed_AdmitsNobodyWithoutAPosition_UntilItsConsumerHasHad410(
         copy.catch_up(node)
         assert copy.acknowledge(node).status == 204
     lose(node, name)
-    if way in ("creation", "restart"):  # Otherwise the history of watches still has the changes.
-        assert node.stop() == 0
-        node.start().wait_ready()
-    if way == "creation":
+    if before == "creation":
         ctl(node, "feed", "create", name, f"{name}/")
-    elif way == "restart":  # A library without options does this.
-        assert node.ask("POST", f"{path}/restart").status == 204
-        with Snapshot(node, prefix=f"{name}/") as keys:
-            assert acknowledge(node, name, keys.position).json()["code"] == "feed_in_use"
-    else:
-        assert node.ask("POST", f"{path}/read", {}).status == 410
-    for stranger in former, FeedCopy(name):
-        assert stranger.open(node).json()["code"] == "feed_in_use"
+    elif before == "opening":  # The consumer has stopped within its new copy.
+        assert FeedCopy(name).open(node, take_over=True).status == 200
+    assert former.open(node).json()["code"] == "feed_in_use"
     assert is_alarmed(node, name)
 
-    if way == "history":  # As after a recovery.
-        own.position = "0" * 16 + ":" + str(own.position).partition(":")[2]
-    if way in ("open", "history"):
-        assert own.open(node).status == 410
-    elif way == "ack":
-        assert own.acknowledge(node).status == 410
-    else:
-        with own.stream(node) as events:
-            assert events.status == 410
-    own = FeedCopy(name)
-    assert own.open(node).status == 200
-    own.catch_up(node)
-    assert own.acknowledge(node).status == 204
-    assert FeedCopy(name).open(node).json()["code"] == "feed_in_use"
+    if has_session:
+        own = FeedCopy(name)
+        assert own.open(node).status == 200
+        own.catch_up(node)
+        assert own.acknowledge(node).status == 204
+    else:  # A library without options does this.
+        assert node.ask("POST", f"{path}/restart").status == 204
+        for _ in range(2):  # The second one comes after the end of the alarm.
+            with Snapshot(node, prefix=f"{name}/") as keys:
+                assert acknowledge(node, name, keys.position).status == 204
     eventually(lambda: name not in problems(node).get("feed_lost", ""), "the alarm ends")
+    assert FeedCopy(name).open(node).json()["code"] == "feed_in_use"
 
 
 def test_NewPositionFile_GetsNoLostFeed_EvenAfterItsConsumerHasHad410(

@@ -63,19 +63,12 @@ service::Refusal check_position(const registry::FeedRecord& feed, const WatchPos
                             ": watch exactly the keys of the feed"};
 }
 
-void report_loss(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
-                 FeedSession session, Callback<void(service::Error)> done) {
-  note_discarded_position(ranges, caller, feed.record, session,
-                          [lost = lost_feed_error(feed), done = std::move(done)](
-                              service::Refusal failed) mutable { done(failed.value_or(lost)); });
-}
-
 /// The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh. So
 /// only a current registry that still has the same feed may confirm one.
 void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
-                  std::optional<FeedSession> consumer, Callback<void(service::Error)> done) {
+                  uint64_t session, Callback<void(service::Error)> done) {
   look_up_feed(ranges, caller, feed.name, auth::Role::kAdmin,
-               [&ranges, caller, before = feed_span_of(feed), consumer,
+               [before = feed_span_of(feed), session,
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
                  if (!found.is_ok()) return done(found.error());
                  const FoundFeed& now = found.value();
@@ -83,11 +76,8 @@ void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::Fee
                      now.record.is_compact != before.is_compact) {
                    return done(outdated_feeds_error());
                  }
-                 if (!consumer) return done(lost_feed_error(now));
-                 if (consumer->number != 0 && consumer->number != now.record.consumer.session) {
-                   return done(taken_over_error(now.record.name));
-                 }
-                 report_loss(ranges, caller, now, *consumer, std::move(done));
+                 const bool is_replaced = session != 0 && session != now.record.consumer.session;
+                 done(is_replaced ? taken_over_error(now.record.name) : lost_feed_error(now));
                });
 }
 
@@ -97,8 +87,13 @@ void set_consumer(RangeCaller& ranges, const Caller& caller, const registry::Fee
                      std::move(done));
 }
 
+/// A consumer that needs a new copy comes without a position, so nothing tells it from a stranger.
+bool needs_new_copy(const FoundFeed& feed) {
+  return feed.health.is_lost || feed.record.open_restart != 0;
+}
+
 /// The ranges are pinned whatever the reports say, because those may not show a loss yet.
-void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
+void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed, bool clears_owner,
                Router::Done<service::Done> done) {
   auto pinned = [&ranges, caller, number = feed.record.number,
                  is_news = feed.health.is_lost || feed.health.is_unfinished,
@@ -114,7 +109,7 @@ void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                          });
                    });
   };
-  note_restart(ranges, caller, feed,
+  note_restart(ranges, caller, feed, clears_owner,
                [&ranges, caller, span = feed_span_of(feed.record),
                 pinned = std::move(pinned)](service::Refusal refused) mutable {
                  if (refused) return pinned({{*refused}});
@@ -192,23 +187,16 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
       // The position of a consumer that has never opened the feed has no number.
       const bool is_own = owner <= kUnnamedConsumer || owner == opening_.consumer;
       if (!is_own && !opening_.takes_over) return done_({{feed_in_use_error(name_)}});
-      if (feed_.health.is_lost) {
-        return report_loss(ranges_, caller_, feed_, {0, opening_.consumer},
-                           [self = shared_from_this()](service::Error error) {
-                             self->done_({{std::move(error)}});
-                           });
-      }
+      if (feed_.health.is_lost) return done_({{lost_feed_error(feed_)}});
       return begin_session(is_own ? opening_.consumer : 0, owner);
     }
-    if (owner == 0 || opening_.takes_over || expects_new_copy(ranges_, feed_)) {
-      return begin_session(0, 0);
-    }
+    if (owner == 0 || needs_new_copy(feed_) || opening_.takes_over) return begin_session(0, 0);
     // The owner may have learned of a loss that the reports do not show yet.
     check_pins(ranges_, caller_, feed_,
                [self = shared_from_this()](const Routed<FoundFeed>& checked) {
                  if (!checked.is_ok()) return self->done_({{checked.error()}});
                  self->feed_ = checked.value();
-                 if (expects_new_copy(self->ranges_, self->feed_)) return self->begin_session(0, 0);
+                 if (self->feed_.health.is_lost) return self->begin_session(0, 0);
                  self->done_({{feed_in_use_error(self->name_)}});
                });
   }
@@ -232,7 +220,7 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
   void finish(FeedSession session) {
     if (opening_.has_position) return done_({{session}});
     pin_again(
-        ranges_, service::authorized(caller_), feed_,
+        ranges_, service::authorized(caller_), feed_, /*clears_owner=*/false,
         [self = shared_from_this(), session](const Routed<service::Done>& reply) {
           reply.is_ok() ? self->done_({{session}}) : self->done_({{reply.error()}, reply.range});
         });
@@ -325,13 +313,8 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
     service::Refusal refused = consumers_upgrade_error(ranges.peers);
     if (!refused) refused = check_position(record, reading.from);
     if (!refused && reading.session != 0) refused = check_session(feed, {reading.session});
+    if (!refused && feed.is_current && feed.health.is_lost) refused = lost_feed_error(feed);
     if (refused) return done({{*refused}});
-    if (feed.is_current && feed.health.is_lost) {
-      if (reading.session == 0) return done({{lost_feed_error(feed)}});
-      return report_loss(
-          ranges, caller, feed, {reading.session},
-          [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
-    }
     WatchSpec spec{record.start,
                    record.end,
                    std::move(reading.from),
@@ -350,7 +333,7 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
       if (reply.error().reason != kCompacted)
         return done({{reply.error()}, std::move(reply.range)});
       confirm_loss(
-          ranges, caller, record, session != 0 ? std::optional(FeedSession{session}) : std::nullopt,
+          ranges, caller, record, session,
           [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
     };
     watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
@@ -367,7 +350,6 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
   look_up_for_reading(ranges_, caller, std::move(name), std::move(check));
 }
 
-// An empty position stands for one of another history, which ends in kCompacted like a loss.
 void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
                         FeedSession session, Router::Done<service::Done> done) {
   auto claim = [&ranges = ranges_, allowed = service::authorized(caller), session,
@@ -375,11 +357,6 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
     const registry::FeedRecord& feed = found.value().record;
-    if (position.empty()) {
-      return confirm_loss(
-          ranges, allowed, feed, session,
-          [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
-    }
     if (service::Refusal refused = check_position(feed, position)) return done({{*refused}});
     auto advance = [&ranges, allowed, feed, session, position = std::move(position),
                     done = std::move(done)](service::Refusal refused) mutable {
@@ -397,7 +374,7 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
           return done({{reply.error()}, std::move(reply.range)});
         }
         confirm_loss(
-            ranges, allowed, feed, session,
+            ranges, allowed, feed, session.number,
             [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
       };
       advance_feed(ranges, allowed, feed_span_of(feed), std::move(position), std::move(advanced));
@@ -414,16 +391,15 @@ void Feeds::restart(const Caller& caller, std::string name, Router::Done<service
     const FoundFeed& feed = found.value();
     if (!feed.is_current) return done({{outdated_feeds_error()}});
     FeedConsumer wanted = feed.record.consumer;
-    if (!feed.health.is_lost ||
-        has_feature(ranges.peers.cluster_version(), Feature::kFeedProgress) ||
-        std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
-      return pin_again(ranges, allowed, feed, std::move(done));
+    if (!needs_new_copy(feed) || std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
+      // The caller may have learned of a loss that the reports do not show yet.
+      return pin_again(ranges, allowed, feed, /*clears_owner=*/true, std::move(done));
     }
-    // The restart is not recorded, so the owner could not return without a position afterwards.
+    // The caller may be the owner, and its acknowledgements will not name it.
     set_consumer(
         ranges, allowed, feed.record, wanted,
         [&ranges, allowed, feed, done = std::move(done)](const ChangeReply& reply) mutable {
-          reply.is_ok() ? pin_again(ranges, allowed, feed, std::move(done))
+          reply.is_ok() ? pin_again(ranges, allowed, feed, /*clears_owner=*/true, std::move(done))
                         : done({{reply.error()}});
         });
   };

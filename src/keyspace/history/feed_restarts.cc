@@ -7,12 +7,10 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// Takes the place of FeedConsumer::instance until the next session begins.
-constexpr uint64_t kPositionIsDiscarded = 2;
-
-void record_restart(RangeCaller& ranges, const Caller& caller, service::Change command,
+void record_restart(RangeCaller& ranges, const Caller& caller,
+                    const registry::NoteFeedRestart& command,
                     Callback<void(service::Refusal)> done) {
-  change_feed_record(ranges, caller, std::move(command),
+  change_feed_record(ranges, caller, command,
                      [done = std::move(done)](const ChangeReply& reply) mutable {
                        done(reply.is_ok() ? std::nullopt : service::Refusal(reply.error()));
                      });
@@ -33,13 +31,13 @@ void check_pins(RangeCaller& ranges, const Caller& caller, FoundFeed feed,
 }
 
 void note_restart(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
-                  Callback<void(service::Refusal)> done) {
+                  bool clears_owner, Callback<void(service::Refusal)> done) {
   // A feed whose creation has not finished has promised nothing yet.
   if (feed.record.pinnings == 0 ||
       !has_feature(ranges.peers.cluster_version(), Feature::kFeedProgress)) {
     return done(std::nullopt);
   }
-  const registry::NoteFeedRestart command{feed.record.number};
+  const registry::NoteFeedRestart command{feed.record.number, 0, clears_owner};
   check_pins(ranges, caller, feed,
              [&ranges, caller, command, is_reported = feed.health.is_lost,
               done = std::move(done)](const Routed<FoundFeed>& checked) mutable {
@@ -53,33 +51,7 @@ void note_restart(RangeCaller& ranges, const Caller& caller, const FoundFeed& fe
 void note_complete_copy(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
                         Callback<void(service::Refusal)> done) {
   if (feed.open_restart == 0) return done(std::nullopt);
-  record_restart(ranges, caller, registry::NoteFeedRestart{feed.number, feed.open_restart},
-                 std::move(done));
-}
-
-void note_discarded_position(RangeCaller& ranges, const Caller& caller,
-                             const registry::FeedRecord& feed, FeedSession session,
-                             Callback<void(service::Refusal)> done) {
-  const registry::FeedConsumer& known = feed.consumer;
-  const bool is_owner = session.number != 0 ? session.number == known.session
-                                            : known.owner == registry::kUnnamedConsumer ||
-                                                  known.owner == session.consumer;
-  if (!is_owner || known.owner == 0 || known.instance == kPositionIsDiscarded ||
-      !has_feature(ranges.peers.cluster_version(), Feature::kFeedProgress)) {
-    return done(std::nullopt);
-  }
-  registry::FeedConsumer wanted = known;
-  wanted.instance = kPositionIsDiscarded;
-  record_restart(ranges, caller, registry::SetFeedConsumer{feed.number, known, wanted},
-                 std::move(done));
-}
-
-bool expects_new_copy(const RangeCaller& ranges, const FoundFeed& feed) {
-  if (!has_feature(ranges.peers.cluster_version(), Feature::kFeedProgress)) {
-    return feed.health.is_lost;
-  }
-  return (feed.health.is_lost || feed.record.open_restart != 0) &&
-         feed.record.consumer.instance == kPositionIsDiscarded;
+  record_restart(ranges, caller, {feed.number, feed.open_restart}, std::move(done));
 }
 
 }  // namespace multiraft::keyspace

@@ -77,7 +77,7 @@ void pin_created_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed
 void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                  Router::Done<FeedStatus> done) {
   note_restart(
-      ranges, caller, feed,
+      ranges, caller, feed, /*clears_owner=*/false,
       [&ranges, caller, found = feed, done = std::move(done)](service::Refusal refused) mutable {
         if (refused) return done({{unfinished_feed_error(*refused)}});
         const auto known = ranges.service.administration().known_feeds();

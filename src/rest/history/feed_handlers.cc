@@ -85,22 +85,8 @@ struct ConsumerRequest {
   int64_t checkpoint_ns = keyspace::FeedReading().checkpoint_ns;
 };
 
-/// A recovery changes the history and loses the feed, which must then expect its consumer back.
-void refuse_other_history(http::ExchangePtr exchange, const ConsumerRequest& request) {
-  keyspace::Feeds& feeds = context_of(*exchange).router.feeds();
-  feeds.acknowledge(request.caller, request.feed.name, {}, request.session,
-                    [exchange = std::move(exchange)](const keyspace::Routed<service::Done>& reply) {
-                      if (exchange->is_abandoned()) return;
-                      if (!reply.is_ok() && reply.error().code == StatusCode::kUnavailable) {
-                        return send_history_error(*exchange, reply.error());
-                      }
-                      send_problem(*exchange, api::other_history());
-                    });
-}
-
 /// If the position is wrong, responds and returns false.
-bool take_feed_position(http::ExchangePtr& pending, ConsumerRequest& request) {
-  http::Exchange& exchange = *pending;
+bool take_feed_position(http::Exchange& exchange, ConsumerRequest& request) {
   std::optional<std::string> history = keyspace_history(exchange);
   if (!history) return false;
   request.history = std::move(*history);
@@ -120,12 +106,12 @@ bool take_feed_position(http::ExchangePtr& pending, ConsumerRequest& request) {
         "of the feed");
     return false;
   }
-  request.session.consumer = parts->consumer;
   if (parts->history != request.history) {
-    refuse_other_history(std::move(pending), request);
+    send_problem(exchange, api::other_history());
     return false;
   }
   request.position = std::move(*position);
+  request.session.consumer = parts->consumer;
   return hold_bytes(exchange, memory_bytes_of(request.position));
 }
 
@@ -139,7 +125,7 @@ void check_feed_position(http::ExchangePtr exchange, ConsumerRequest request,
                 then](const service::Reply<service::Done>& refreshed) mutable {
     if (exchange->is_abandoned()) return;
     if (!refreshed.is_ok()) return send_history_error(*exchange, refreshed.error());
-    if (take_feed_position(exchange, request)) then(std::move(exchange), std::move(request));
+    if (take_feed_position(*exchange, request)) then(std::move(exchange), std::move(request));
   };
   is_known ? check({service::Done{}}) : service.refresh_history(std::move(check));
 }

@@ -64,17 +64,20 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
           .add(feed.name, " (" + std::to_string(feed.lag_seconds) + " s behind)");
     }
   }
-  add_problem(problems, lost,
-              {"feed_lost", "feeds that have lost changes, so that their consumers get 410",
-               "Start each consumer again without its position, so that it begins with a new "
-               "copy. `multiraftctl feed show` names the cause. If a feed is no longer "
-               "needed, delete it",
-               "multiraftctl feed delete " + lost.first()});
+  add_problem(
+      problems, lost,
+      {"feed_lost", "feeds that have lost changes, so that their consumers get 410",
+       "Start each consumer again without its position, so that it begins with a new "
+       "copy; for `multiraftctl feed read`, keep the position file and add --reset-if-lost. "
+       "`multiraftctl feed show` names the cause. If a feed is no longer "
+       "needed, delete it",
+       "multiraftctl feed delete " + lost.first()});
   add_problem(
       problems, uncopied,
       {"feed_lost", "feeds that have lost changes, and whose consumers have no new copy yet",
        "Start each consumer again without its position, and wait until it has acknowledged "
-       "its first checkpoint. If a feed is no longer needed, delete it",
+       "its first checkpoint; for `multiraftctl feed read`, keep the position file and add "
+       "--reset-if-lost. If a feed is no longer needed, delete it",
        "multiraftctl feed delete " + uncopied.first()});
   add_problem(problems, unfinished,
               {"feed_lost", "feeds whose creation was interrupted",
