@@ -77,6 +77,7 @@ MaybeFailure FeedReader::patiently(Step step) {
 Failure FeedReader::run(std::string position) {
   unacknowledged_.clear();
   refused_ack_.reset();
+  owes_reset_ = false;
   offered_.clear();
   offer_at_ = env_.clock().now();
   responses::Feed feed;
@@ -99,6 +100,9 @@ Failure FeedReader::run(std::string position) {
   }
   if (!query.position.empty()) {
     MR_RETURN_IF_ERROR(consumer_.resume(query.position));
+  } else if (has_own_stream_ && !options_.is_exclusive) {
+    // Without a session, only the stream shows whether the cluster can deliver a first copy.
+    owes_reset_ = true;
   } else if (has_own_stream_) {
     MR_RETURN_IF_ERROR(consumer_.reset());
   } else {
@@ -116,7 +120,7 @@ MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::
     if (MaybeFailure failure = make_compact(feed)) return failure;
   }
   const bool is_new = position.empty() && session_.empty();
-  // A lost feed may admit anyone without a position, but a reader that stores its positions would
+  // A lost feed admits anyone without a position, but a reader that stores its positions would
   // have a former one if it were the consumer.
   if (is_new && options_.former_position.empty() && options_.acknowledges && !options_.takes_over &&
       feed.has_consumer.value_or(false) &&
@@ -201,6 +205,7 @@ MaybeFailure FeedReader::deliver_keys(const Snapshot& snapshot) {
 /// No checkpoint comes while nothing changes, so an acknowledgement that has failed is retried
 /// then. Otherwise the feed would hold its rows, and show a growing lag, until the next write.
 Status FeedReader::take(std::span<const KeyChange> changes) {
+  if (std::exchange(owes_reset_, false)) MR_RETURN_IF_ERROR(consumer_.reset());
   MR_RETURN_IF_ERROR(consumer_.take(changes));
   return changes.empty() ? acknowledge() : Status::ok();
 }

@@ -66,6 +66,8 @@ class FeedReader final : private ChangeConsumer {
   Failure run(std::string position);
   /// False until a run has found cluster version 6. Before that, the feed is read with a watch.
   bool has_own_stream() const { return has_own_stream_; }
+  /// True if the last run asked for a first copy, and has ended before FeedConsumer::reset().
+  bool owes_reset() const { return owes_reset_; }
 
  private:
   MaybeFailure prepare_stream(const responses::Feed& feed, const std::string& position);
@@ -97,6 +99,7 @@ class FeedReader final : private ChangeConsumer {
   const std::string path_;
   FeedConsumer& consumer_;
   bool has_own_stream_ = false;
+  bool owes_reset_ = false;
   std::string session_;
   std::string offered_;  ///< The last position that the consumer could store in this run.
   env::MonotonicTime offer_at_;

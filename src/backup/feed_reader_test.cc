@@ -300,12 +300,12 @@ TEST_F(FeedStreamTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver)
   EXPECT_THAT(cluster_.log(), Not(Contains("reset")));
 }
 
-TEST_F(FeedStreamTest, Looking_DoesNotRestartALostFeed) {
+TEST_F(FeedStreamTest, Looking_DoesNotRestartALostFeed_OrResetTheConsumer) {
   cluster_.script("GET /v1/feeds/f",
                   {{200, R"({"state":"lost","compact":false,"has_consumer":false})"}});
   (void)make_reader({.name = "f", .acknowledges = false, .is_exclusive = false}).run("");
-  EXPECT_THAT(cluster_.log(), ElementsAre("GET /v1/feeds/f", "reset",
-                                          R"(POST /v1/feeds/f/read {"checkpoint":"5000ms"})"));
+  EXPECT_THAT(cluster_.log(),
+              ElementsAre("GET /v1/feeds/f", R"(POST /v1/feeds/f/read {"checkpoint":"5000ms"})"));
 }
 
 TEST_F(FeedStreamTest, Upgrade_ConvertsTheFeed_AndKeepsItsUser) {

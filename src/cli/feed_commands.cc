@@ -177,7 +177,7 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
                             session.environment(), options, printer);
   backup::Failure end = reader.run(printer.first_position());
   for (int failed = 0; backup::is_history_gone(end) && arguments.has("reset-if-lost");) {
-    failed = printer.is_in_first_copy() ? failed + 1 : 0;
+    failed = printer.is_in_first_copy() || reader.owes_reset() ? failed + 1 : 0;
     if (failed == kCopyAttemptsMax) break;
     session.complain("the feed has lost changes, so it begins again with all keys");
     end = reader.run("");

@@ -312,6 +312,10 @@ void Session::complain(std::string_view text) {
 
 void Session::report_outage(const Result<client::Response>& response) {
   show_progress("");
+  if (response && client::problem_code(*response) == "fenced") {
+    return complain("waiting until the keys are open: " +
+                    text_in(parse_json(response->body), "detail"));
+  }
   complain("the cluster is unavailable: " + describe_failure(response) + "; waiting for it");
 }
 

@@ -53,6 +53,14 @@ def test_FirstCopyAndSnapshot_AreRefused_AndAnUnrelatedBackupOpensNothing(
     assert refused.json()["retryable"] is False
     assert node.ask("POST", "/v1/snapshots", {"prefix": "a"}).status in (200, 201)
 
+    for options in [], ["--exclusive"]:
+        with subprocess.Popen([*ctl_words([node]), "feed", "read", "all", *options], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as reader:
+            assert reader.stdout
+            first_line = reader.stdout.readline()
+            reader.kill()
+        assert "--accept-loss" in first_line  # `reset` would make a program discard its keys.
+
     # A command that retried would outlast the test.
     assert node.request("GET", "/v1/kv/m1").json()["retryable"] is False
     for command in (["get", "m1"], ["put", "m1", "new"], ["snapshot", "create"], ["export"]):
