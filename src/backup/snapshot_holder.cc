@@ -7,6 +7,7 @@
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/base64.h"
+#include "base/lost_keys.h"
 #include "responses/history.h"
 #include "responses/reader.h"
 
@@ -28,6 +29,10 @@ Result<client::Response> ask_about_snapshot(client::Client& client, env::Environ
   for (Backoff pauses(50 * env::kMillisecond, 1 * env::kSecond);; request.retry = true) {
     Result<client::Response> response = client.call(request);
     if (response && response->status == status) return response;
+    // Lost keys stay closed until an operator acts.
+    if (has_code(response, "fenced") && response->body.find(kLostKeysText) != std::string::npos) {
+      return response;
+    }
     if (!is_temporary(response) || env.clock().now() >= deadline) return response;
     wait_for(env, pauses.next_ns());
   }
