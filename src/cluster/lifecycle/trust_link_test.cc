@@ -163,6 +163,10 @@ TEST_F(TrustLinkTest, NodeThatKnowsOfItsRemoval_NeedNotConfirm) {
 }
 
 TEST_F(TrustLinkTest, LeavingNodeThatIsPartitioned_RefusesUsersWithinFiveSeconds) {
+  // Otherwise the removal would finish before the partition.
+  cluster_.takes_command = [](NodeId, const registry::RegistryCommand& command) {
+    return std::holds_alternative<registry::RemoveNode>(command);
+  };
   ASSERT_TRUE(cluster_.propose(1, registry::RemoveNode{NodeId(3), {}}).is_ok());
   const auto is_leaving = [&] {
     return cluster_.view(3).node(NodeId(3))->state == registry::NodeState::kLeaving;
@@ -174,6 +178,8 @@ TEST_F(TrustLinkTest, LeavingNodeThatIsPartitioned_RefusesUsersWithinFiveSeconds
 
 TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimitAfterOneOfThemIsRemoved) {
   for (uint64_t id = 4; id <= 7; ++id) start(id);
+  // All nodes vote in group 1, so it could not remove a member during the partition.
+  ASSERT_TRUE(cluster_.propose(1, registry::DeleteGroup{GroupId(1)}).is_ok());
   cluster_.run_for(10 * env::kSecond);
   for (uint64_t id = 4; id <= 7; ++id) cluster_.node(id).connected = false;
   remove(7);
