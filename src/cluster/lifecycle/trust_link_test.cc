@@ -177,6 +177,7 @@ TEST_F(TrustLinkTest, LeavingNodeThatIsPartitioned_RefusesUsersWithinFiveSeconds
 }
 
 TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimitAfterOneOfThemIsRemoved) {
+  cluster_.has_pulses = true;
   for (uint64_t id = 4; id <= 7; ++id) start(id);
   // All nodes vote in group 1, so it could not remove a member during the partition.
   ASSERT_TRUE(cluster_.propose(1, registry::DeleteGroup{GroupId(1)}).is_ok());

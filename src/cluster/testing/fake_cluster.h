@@ -124,6 +124,8 @@ class FakeCluster {
   void set_splits_hang(bool hang);
   /// Asked before group 0 takes a command. False: the command is lost.
   std::function<bool(NodeId from, const registry::RegistryCommand&)> takes_command;
+  /// If true, the hosts notice at once that a node is not connected.
+  bool has_pulses = false;
   /// Reads of ranges return this error.
   Status range_reads;
 

@@ -106,6 +106,10 @@ void FakeHost::ask(NodeId to, wire::RequestKind kind, SharedBytes payload, int64
 
 // -- Replicas.
 
+bool FakeHost::is_silent(uint32_t, NodeId other) const {
+  return cluster_.has_pulses && (!node_.connected || !cluster_.node(other.value).connected);
+}
+
 FakeHost::FakeHost(FakeCluster& cluster, FakeNode& node)
     : cluster_(cluster),
       node_(node),

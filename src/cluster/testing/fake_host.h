@@ -104,6 +104,7 @@ class FakeHost final : public host::NodeHost {
   const host::DiskGuard& disk() const override { return disk_; }
   std::optional<int64_t> disk_stalled_ns() const override { return std::nullopt; }
   std::optional<int64_t> engine_stalled_ns() const override { return std::nullopt; }
+  bool is_silent(uint32_t worker, NodeId other) const override;
   uint64_t replicas_to_upgrade() const override { return 0; }
   uint64_t write_bytes_waiting() const override { return 0; }
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
