@@ -44,8 +44,9 @@ def test_FirstCopyAndSnapshot_AreRefused_AndAnUnrelatedBackupOpensNothing(
         assert refused.status == 503 and refused.json()["code"] == "fenced", refused
     assert node.ask("POST", "/v1/feeds/other/open", {}).status == 200
     ctl(node, "feed", "create", "backup-mine")
-    refused = node.ask("POST", "/v1/feeds/backup-mine/read", {}, again=())
-    assert refused.status == 503 and refused.json()["code"] == "fenced", refused
+    for step in "open", "read":
+        refused = node.ask("POST", f"/v1/feeds/backup-mine/{step}", {}, again=())
+        assert refused.status == 503 and refused.json()["code"] == "fenced", refused
 
     # A snapshot would still lack the keys once they are restored.
     refused = node.ask("POST", "/v1/snapshots", {}, again=())

@@ -131,8 +131,7 @@ void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string 
 /// what may be their last copy. A backup records the loss instead.
 void check_first_copy(RangeCaller& ranges, const Caller& caller, const std::string& name,
                       Callback<void(service::Refusal)> done) {
-  if (!has_feature(ranges.peers.cluster_version(), Feature::kAcceptedLosses) ||
-      (name.starts_with("backup-") && service::acts_as_backup(caller, /*claims_it=*/true))) {
+  if (!has_feature(ranges.peers.cluster_version(), Feature::kAcceptedLosses)) {
     return done(std::nullopt);
   }
   ranges.service.administration().list_fences([&ranges, caller, name, done = std::move(done)](
@@ -141,8 +140,13 @@ void check_first_copy(RangeCaller& ranges, const Caller& caller, const std::stri
     if (list.value().table.loss_count() == 0) return done(std::nullopt);
     look_up_feed(
         ranges, caller, name, auth::Role::kAdmin,
-        [table = list.value().table, done = std::move(done)](Routed<FoundFeed> found) mutable {
+        [caller, table = list.value().table,
+         done = std::move(done)](Routed<FoundFeed> found) mutable {
           if (!found.is_ok()) return done(found.error());
+          if (found.value().health.is_for_backup &&
+              service::acts_as_backup(caller, /*claims_it=*/true)) {
+            return done(std::nullopt);
+          }
           const registry::FeedRecord& feed = found.value().record;
           for (const registry::FenceRecord& fence : table.fences) {
             if (!fence.is_loss() || !fence.overlaps(feed.start, feed.end)) continue;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/lifetime.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/local_parts.h"
@@ -11,36 +10,9 @@
 #include "keyspace/watch/poll_server.h"
 #include "keyspace/watch/polled_parts.h"
 #include "keyspace/watch/watch_hub.h"
-#include "service/administration.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
-namespace {
-
-/// The name of a feed only claims that it belongs to a backup. Unless the registry has that backup,
-/// nothing records which keys were closed as lost, so its first copy must not include any.
-void check_copy_for_backup(service::Administration& administration, const WatchSpec& spec,
-                           Callback<void(service::Refusal)> done) {
-  administration.list_feeds([&administration, spec,
-                             done = std::move(done)](const service::FeedList& list) mutable {
-    for (size_t i = 0; i < list.feeds->size(); ++i) {
-      if ((*list.feeds)[i].number == spec.feed->number && list.health.at(i).is_for_backup) {
-        return done(std::nullopt);
-      }
-    }
-    administration.list_fences(
-        [spec, done = std::move(done)](service::Reply<service::FenceList> fences) mutable {
-          if (!fences.is_ok()) return done(fences.error());
-          for (const registry::FenceRecord& fence : fences.value().table.fences) {
-            if (!fence.is_loss() || !fence.overlaps(spec.start, spec.end)) continue;
-            return done(service::Error{StatusCode::kUnavailable, fence.note, {}, service::kFenced});
-          }
-          done(std::nullopt);
-        });
-  });
-}
-
-}  // namespace
 
 WatchHub::WatchHub(const RouterContext& context, uint64_t random)
     : RouterContext(context), next_number(random) {}
@@ -106,19 +78,10 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
                                  "the position lies within the first copy of a feed: continue with "
                                  "POST /v1/feeds/NAME/read, or with a newer client"}}});
   }
-  auto begin = [this, caller, spec, wake = std::move(wake),
-                done = std::move(done)](service::Refusal refused) mutable {
-    if (refused) return done({{*refused}});
-    auto watch = std::make_unique<MergedWatch>(hub_, caller, std::move(wake), std::move(done));
-    watch->start(std::move(spec));
-    const uint64_t number = watch->number();
-    hub_->opening[number] = std::move(watch);
-  };
-  if (!spec.is_backup || std::ranges::none_of(spec.from, has_mark) ||
-      !has_feature(hub_->peers.cluster_version(), Feature::kAcceptedLosses)) {
-    return begin(std::nullopt);
-  }
-  check_copy_for_backup(hub_->service.administration(), spec, std::move(begin));
+  auto watch = std::make_unique<MergedWatch>(hub_, caller, std::move(wake), std::move(done));
+  watch->start(std::move(spec));
+  const uint64_t number = watch->number();
+  hub_->opening[number] = std::move(watch);
 }
 
 void Watches::serve(NodeId from, const SharedBytes& request,
