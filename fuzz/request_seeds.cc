@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/range_groups.h"
+#include "etcd/mvcc/command.h"
 #include "fuzz/seeds.h"
 #include "keyspace/range_codec.h"
 #include "kv/command.h"
@@ -11,7 +12,6 @@
 #include "kv/range_merge.h"
 #include "kv/stored_value.h"
 #include "kv/txn/step.h"
-#include "mvcc/command.h"
 
 namespace multiraft::fuzz {
 

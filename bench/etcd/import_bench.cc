@@ -13,12 +13,12 @@
 
 #include "base/assert.h"
 #include "env/posix/posix_env.h"
-#include "etcd_api/storage.pb.h"
-#include "etcd_snapshot/bolt_reader.h"
-#include "etcd_snapshot/bolt_writer.h"
-#include "etcd_snapshot/importer.h"
-#include "etcd_snapshot/schema.h"
-#include "etcd_snapshot/sha256.h"
+#include "etcd/api/storage.pb.h"
+#include "etcd/snapshot/bolt_reader.h"
+#include "etcd/snapshot/bolt_writer.h"
+#include "etcd/snapshot/importer.h"
+#include "etcd/snapshot/schema.h"
+#include "etcd/snapshot/sha256.h"
 
 using namespace multiraft;
 using namespace multiraft::etcd_snapshot;

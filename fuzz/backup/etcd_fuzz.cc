@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "base/assert.h"
-#include "etcd_snapshot/testing/in_memory.h"
+#include "etcd/snapshot/testing/in_memory.h"
 #include "fuzz/input.h"
 
 using namespace multiraft;

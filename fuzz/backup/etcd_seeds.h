@@ -4,8 +4,8 @@
 #include <map>
 #include <string>
 
-#include "etcd_snapshot/bolt_writer.h"
-#include "etcd_snapshot/schema.h"
+#include "etcd/snapshot/bolt_writer.h"
+#include "etcd/snapshot/schema.h"
 
 namespace multiraft::fuzz {
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/agent/change_file.h"
 #include "base/assert.h"
-#include "continuous/change_file.h"
 #include "fuzz/input.h"
 
 using namespace multiraft;

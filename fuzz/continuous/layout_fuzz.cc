@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/agent/layout.h"
+#include "backup/agent/retention_files.h"
+#include "backup/agent/scrub_progress.h"
+#include "backup/agent/times.h"
+#include "backup/agent/typed_moment.h"
 #include "base/assert.h"
-#include "continuous/layout.h"
-#include "continuous/retention_files.h"
-#include "continuous/scrub_progress.h"
-#include "continuous/times.h"
-#include "continuous/typed_moment.h"
 #include "fuzz/input.h"
 
 using namespace multiraft;

@@ -9,10 +9,10 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "etcd/mvcc/machine.h"
+#include "etcd/mvcc/reads.h"
+#include "etcd/mvcc/rows.h"
 #include "kv/command.h"
-#include "mvcc/machine.h"
-#include "mvcc/reads.h"
-#include "mvcc/rows.h"
 
 using namespace multiraft;
 

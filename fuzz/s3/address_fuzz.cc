@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
+#include "backup/s3/address.h"
 #include "base/assert.h"
 #include "fuzz/input.h"
-#include "s3/address.h"
 
 using namespace multiraft;
 

@@ -5,9 +5,9 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "backup/s3/credentials.h"
 #include "base/assert.h"
 #include "fuzz/input.h"
-#include "s3/credentials.h"
 
 using namespace multiraft;
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "backup/s3/responses.h"
 #include "base/assert.h"
 #include "fuzz/input.h"
-#include "s3/responses.h"
 
 using namespace multiraft;
 

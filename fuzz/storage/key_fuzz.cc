@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 
+#include "backup/storage/packing.h"
 #include "base/assert.h"
 #include "base/base64.h"
 #include "env/sim/sim_file_system.h"
 #include "fuzz/input.h"
-#include "storage/packing.h"
 
 using namespace multiraft;
 

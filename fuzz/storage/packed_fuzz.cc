@@ -8,10 +8,10 @@
 #include <string_view>
 #include <utility>
 
+#include "backup/storage/packed_format.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "fuzz/input.h"
-#include "storage/packed_format.h"
 
 using namespace multiraft;
 

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/storage/names.h"
+#include "backup/storage/parts.h"
+#include "backup/storage/testing/memory_storage.h"
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "env/sim/sim_environment.h"
 #include "fuzz/input.h"
-#include "storage/names.h"
-#include "storage/parts.h"
-#include "storage/testing/memory_storage.h"
 
 using namespace multiraft;
 

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/storage/storage.h"
 #include "kv/types.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
-#include "storage/storage.h"
 
 namespace multiraft::backup {
 

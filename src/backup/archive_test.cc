@@ -7,9 +7,9 @@
 
 #include "backup/archive_writer.h"
 #include "backup/state_reader.h"
+#include "backup/storage/testing/memory_storage.h"
 #include "env/sim/sim_environment.h"
 #include "kv/stored_value.h"
-#include "storage/testing/memory_storage.h"
 
 namespace multiraft::backup {
 namespace {

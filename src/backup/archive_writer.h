@@ -5,7 +5,7 @@
 #include <string>
 
 #include "backup/archive.h"
-#include "storage/storage.h"
+#include "backup/storage/storage.h"
 
 namespace multiraft::backup {
 

@@ -6,8 +6,8 @@
 
 #include "backup/retrying_client.h"
 #include "base/limits.h"
+#include "client/core/resume_point.h"
 #include "client/event_stream.h"
-#include "client_core/resume_point.h"
 #include "responses/history.h"
 #include "responses/reader.h"
 

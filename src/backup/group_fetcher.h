@@ -12,7 +12,7 @@
 #include "backup/node_clients.h"
 #include "backup/progress.h"
 #include "backup/state_reader.h"
-#include "storage/spool.h"
+#include "backup/storage/spool.h"
 
 namespace multiraft::backup {
 

@@ -8,10 +8,10 @@
 
 #include "backup/answers.h"
 #include "backup/restore.h"
+#include "etcd/mvcc/rows.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
-#include "mvcc/rows.h"
 
 namespace multiraft::backup {
 namespace {

@@ -8,8 +8,8 @@
 #include "backup/archive.h"
 #include "backup/relation.h"
 #include "backup/state_reader.h"
+#include "backup/storage/storage.h"
 #include "registry/view.h"
-#include "storage/storage.h"
 
 namespace multiraft::backup {
 

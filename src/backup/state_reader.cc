@@ -6,8 +6,8 @@
 
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "etcd/mvcc/rows.h"
 #include "kv/stored_value.h"
-#include "mvcc/rows.h"
 #include "registry/codec.h"
 #include "registry/types.h"
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/field_codec.h"
-#include "etcd_snapshot/importer.h"
-#include "etcd_snapshot/unpack.h"
+#include "etcd/snapshot/importer.h"
+#include "etcd/snapshot/unpack.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::backup {

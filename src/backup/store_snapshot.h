@@ -8,10 +8,10 @@
 #include <string>
 
 #include "backup/state_reader.h"
+#include "backup/storage/packing.h"
 #include "env/env.h"
 #include "multiraft/status.h"
 #include "registry/store.h"
-#include "storage/packing.h"
 
 namespace multiraft::backup {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "backup/agent/point_choice.h"
+#include "backup/agent/times.h"
 #include "backup/cluster_clock.h"
-#include "continuous/point_choice.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <optional>
 
+#include "backup/agent/catalog.h"
+#include "backup/agent/typed_moment.h"
 #include "cli/session.h"
-#include "continuous/catalog.h"
-#include "continuous/typed_moment.h"
 
 namespace multiraft::cli {
 

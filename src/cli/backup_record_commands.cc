@@ -8,14 +8,14 @@
 #include <string>
 #include <vector>
 
+#include "backup/agent/fence_client.h"
+#include "backup/agent/location_copies.h"
+#include "backup/agent/record.h"
+#include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "backup/retrying_client.h"
 #include "base/cluster_version.h"
 #include "base/upgrade_advice.h"
-#include "continuous/fence_client.h"
-#include "continuous/location_copies.h"
-#include "continuous/record.h"
-#include "continuous/times.h"
 #include "responses/backups.h"
 #include "responses/reader.h"
 

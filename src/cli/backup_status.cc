@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "backup/agent/times.h"
 #include "cli/backup_record_commands.h"
-#include "continuous/times.h"
 #include "responses/backups.h"
 #include "responses/reader.h"
 

@@ -4,13 +4,13 @@
 #include <memory>
 #include <optional>
 
+#include "backup/agent/catalog.h"
+#include "backup/agent/point_source.h"
+#include "backup/agent/restore_hold.h"
 #include "backup/key_span.h"
 #include "cli/at_option.h"
 #include "cli/exit_cleanup.h"
 #include "cli/session.h"
-#include "continuous/catalog.h"
-#include "continuous/point_source.h"
-#include "continuous/restore_hold.h"
 
 namespace multiraft::cli {
 

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <set>
 
+#include "backup/agent/damage.h"
+#include "backup/agent/expiry.h"
+#include "backup/agent/times.h"
 #include "cli/continuous_commands.h"
 #include "cli/location.h"
-#include "continuous/damage.h"
-#include "continuous/expiry.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "backup/agent/fence_client.h"
 #include "cli/session.h"
-#include "continuous/fence_client.h"
 
 namespace multiraft::cli {
 namespace {

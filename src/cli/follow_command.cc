@@ -10,6 +10,9 @@
 #include <filesystem>
 #include <utility>
 
+#include "backup/agent/follower.h"
+#include "backup/agent/record.h"
+#include "backup/agent/times.h"
 #include "backup/workers.h"
 #include "base/typed_duration.h"
 #include "base/typed_text.h"
@@ -17,9 +20,6 @@
 #include "cli/input.h"
 #include "cli/location.h"
 #include "cli/snapshot_use.h"
-#include "continuous/follower.h"
-#include "continuous/record.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

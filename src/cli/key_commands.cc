@@ -18,9 +18,9 @@
 #include "cli/rows/transfer.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
+#include "client/core/resume_point.h"
 #include "client/event_stream.h"
 #include "client/problem.h"
-#include "client_core/resume_point.h"
 
 namespace multiraft::cli {
 namespace {

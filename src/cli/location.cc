@@ -10,12 +10,12 @@
 #include <filesystem>
 #include <utility>
 
+#include "backup/agent/catalog.h"
+#include "backup/s3/s3.h"
+#include "backup/storage/packing.h"
 #include "base/typed_path.h"
 #include "base/typed_text.h"
-#include "continuous/catalog.h"
 #include "env/posix/run_command.h"
-#include "s3/s3.h"
-#include "storage/packing.h"
 
 namespace multiraft::cli {
 namespace {

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/storage/storage.h"
 #include "cli/command.h"
-#include "storage/storage.h"
 
 namespace multiraft::cli {
 

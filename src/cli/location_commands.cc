@@ -3,6 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/agent/damage.h"
+#include "backup/agent/location_copies.h"
+#include "backup/agent/point_choice.h"
+#include "backup/agent/times.h"
+#include "backup/agent/verify.h"
 #include "backup/range_recovery.h"
 #include "backup/source.h"
 #include "cli/backup_record_commands.h"
@@ -10,11 +15,6 @@
 #include "cli/location.h"
 #include "cli/restore_points.h"
 #include "client/access.h"
-#include "continuous/damage.h"
-#include "continuous/location_copies.h"
-#include "continuous/point_choice.h"
-#include "continuous/times.h"
-#include "continuous/verify.h"
 
 namespace multiraft::cli {
 namespace {

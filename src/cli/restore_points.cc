@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/agent/location_copies.h"
+#include "backup/agent/point_choice.h"
+#include "backup/agent/recovery_search.h"
+#include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "backup/restore_journal.h"
 #include "backup/retrying_client.h"
@@ -10,10 +14,6 @@
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
-#include "continuous/location_copies.h"
-#include "continuous/point_choice.h"
-#include "continuous/recovery_search.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

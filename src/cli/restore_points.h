@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/agent/catalog.h"
 #include "cli/session.h"
-#include "continuous/catalog.h"
 
 namespace multiraft::cli {
 

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "backup/agent/times.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "cli/location.h"
 #include "cli/session.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

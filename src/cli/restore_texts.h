@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
+#include "backup/agent/point_source.h"
 #include "backup/restore.h"
 #include "cli/command.h"
-#include "continuous/point_source.h"
 
 namespace multiraft::cli {
 

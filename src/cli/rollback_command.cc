@@ -7,6 +7,7 @@
 #include <atomic>
 #include <utility>
 
+#include "backup/agent/rollback.h"
 #include "backup/answers.h"
 #include "backup/range_recovery.h"
 #include "cli/continuous_commands.h"
@@ -14,7 +15,6 @@
 #include "cli/location.h"
 #include "cli/rollback_options.h"
 #include "cli/snapshot_use.h"
-#include "continuous/rollback.h"
 
 namespace multiraft::cli {
 namespace {

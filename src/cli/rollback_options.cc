@@ -4,10 +4,10 @@
 
 #include <utility>
 
+#include "backup/s3/s3.h"
 #include "base/limits.h"
 #include "cli/location.h"
 #include "cli/session.h"
-#include "s3/s3.h"
 
 namespace multiraft::cli {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "backup/agent/rollback.h"
 #include "cli/command.h"
-#include "continuous/rollback.h"
 
 namespace multiraft::cli {
 

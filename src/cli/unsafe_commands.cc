@@ -6,12 +6,12 @@
 #include <string>
 #include <utility>
 
+#include "backup/agent/times.h"
 #include "backup/cluster_clock.h"
 #include "base/typed_text.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "client/problem.h"
-#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "client_core/resume_point.h"
+#include "client/core/resume_point.h"
 #include "library/stream_reader.h"
 #include "multiraft/keyspace.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client_core/lock.h"
+#include "client/core/lock.h"
 #include "env/posix/process.h"
 #include "library/calling_thread.h"
 #include "library/key_calls.h"

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/agent/catalog.h"
 #include "backup/range_recovery.h"
 #include "backup/restore.h"
 #include "backup/source_check.h"
+#include "backup/storage/packing.h"
 #include "client/access.h"
-#include "continuous/catalog.h"
-#include "storage/packing.h"
 
 namespace multiraft::server {
 namespace {

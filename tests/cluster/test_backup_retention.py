@@ -1,5 +1,5 @@
 """Shortening a continuous backup, holds of restores, write-once buckets and mistyped locations.
-src/continuous/retention_test.cc has the cases that need days."""
+src/backup/agent/retention_test.cc has the cases that need days."""
 
 import json
 import os

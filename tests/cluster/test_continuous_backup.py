@@ -1,4 +1,4 @@
-"""backup follow, and restores into a new cluster. src/continuous tests chains and retention."""
+"""backup follow, and restores into a new cluster. src/backup/agent tests chains and retention."""
 
 import json
 import os

@@ -24,7 +24,7 @@ BELOW_MINIMUM = (
     # multiraftctl also works with the servers of earlier releases.
     "backup/",
     "cli/",
-    "continuous/",
+    "backup/agent/",
 )
 
 pytestmark = pytest.mark.smoke

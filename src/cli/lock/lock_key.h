@@ -1,5 +1,5 @@
 #pragma once
-// Sends the steps of a lock (client_core/lock.h) over HTTP. A late claim would take the lock for a
+// Sends the steps of a lock (client/core/lock.h) over HTTP. A late claim would take the lock for a
 // process that has exited, so a claim has an idempotency key, and is retried with it until its
 // outcome is known.
 
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cli/session.h"
-#include "client_core/lock.h"
+#include "client/core/lock.h"
 
 namespace multiraft::cli {
 

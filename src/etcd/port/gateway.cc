@@ -9,12 +9,12 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "env/peer.h"
+#include "etcd/api/cluster.pb.h"
+#include "etcd/api/rpc.pb.h"
 #include "etcd/port/drain_rule.h"
 #include "etcd/port/gateway_request.h"
 #include "etcd/port/json_converter.h"
 #include "etcd/port/json_mapping.h"
-#include "etcd_api/cluster.pb.h"
-#include "etcd_api/rpc.pb.h"
 
 namespace multiraft::etcd {
 namespace {

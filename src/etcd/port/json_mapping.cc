@@ -11,11 +11,11 @@
 #include <boost/json/parse.hpp>
 #include <map>
 
-#include "etcd_api/auth.pb.h"
-#include "etcd_api/cluster.pb.h"
-#include "etcd_api/election.pb.h"
-#include "etcd_api/lock.pb.h"
-#include "etcd_api/rpc.pb.h"
+#include "etcd/api/auth.pb.h"
+#include "etcd/api/cluster.pb.h"
+#include "etcd/api/election.pb.h"
+#include "etcd/api/lock.pb.h"
+#include "etcd/api/rpc.pb.h"
 #include "grpc/served_call.h"
 #include "http/message.h"
 

@@ -1,8 +1,8 @@
 // The reads of the service Auth. Users and roles are stored, but authentication is never enabled.
 
+#include "etcd/api/auth.pb.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/auth.pb.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 namespace {

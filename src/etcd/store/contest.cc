@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "etcd/api/election.pb.h"
+#include "etcd/api/lock.pb.h"
+#include "etcd/api/validation.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/election.pb.h"
-#include "etcd_api/lock.pb.h"
-#include "etcd_api/validation.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 namespace {

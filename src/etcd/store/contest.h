@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "etcd_api/rpc.pb.h"
+#include "etcd/api/rpc.pb.h"
 
 namespace multiraft::etcd {
 

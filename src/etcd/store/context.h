@@ -11,9 +11,9 @@
 #include "base/memory_budget.h"
 #include "base/mutex.h"
 #include "env/env.h"
+#include "etcd/mvcc/answer_memory.h"
 #include "etcd/store/stores.h"
 #include "host/node_host.h"
-#include "mvcc/answer_memory.h"
 
 namespace multiraft::etcd {
 

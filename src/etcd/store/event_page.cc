@@ -1,7 +1,7 @@
 #include "etcd/store/event_page.h"
 
 #include "base/assert.h"
-#include "etcd_api/rpc.pb.h"
+#include "etcd/api/rpc.pb.h"
 
 namespace multiraft::etcd {
 

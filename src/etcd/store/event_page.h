@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "etcd_api/key_value.pb.h"
+#include "etcd/api/key_value.pb.h"
 
 namespace multiraft::etcd {
 

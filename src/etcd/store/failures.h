@@ -3,8 +3,8 @@
 
 #include <optional>
 
+#include "etcd/api/errors.h"
 #include "etcd/store/stores.h"
-#include "etcd_api/errors.h"
 #include "multiraft/status.h"
 
 namespace multiraft::etcd {

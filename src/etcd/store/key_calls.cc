@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "etcd/api/validation.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/validation.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 namespace {

@@ -7,11 +7,11 @@
 #include <list>
 
 #include "base/lifetime.h"
+#include "etcd/mvcc/types.h"
 #include "etcd/store/context.h"
 #include "etcd/store/lease_table.h"
 #include "etcd/store/proposals.h"
 #include "etcd/store/timer.h"
-#include "mvcc/types.h"
 #include "registry/store.h"
 
 namespace multiraft::etcd {

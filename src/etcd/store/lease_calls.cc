@@ -8,9 +8,9 @@
 
 #include "base/assert.h"
 #include "base/lifetime.h"
+#include "etcd/api/validation.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/validation.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 namespace {

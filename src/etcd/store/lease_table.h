@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "env/clock.h"
-#include "mvcc/types.h"
+#include "etcd/mvcc/types.h"
 
 namespace multiraft::etcd {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
+#include "etcd/api/cluster.pb.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/cluster.pb.h"
-#include "mvcc/reads.h"
 #include "registry/view.h"
 #include "service/leader_transfer.h"
 

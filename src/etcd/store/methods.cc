@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "etcd_api/auth.pb.h"
+#include "etcd/api/auth.pb.h"
 
 namespace multiraft::etcd {
 namespace {

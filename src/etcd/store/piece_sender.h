@@ -4,10 +4,10 @@
 #include <memory>
 
 #include "base/lifetime.h"
+#include "etcd/mvcc/large_response.h"
 #include "etcd/store/row_reader.h"
 #include "etcd/store/timer.h"
 #include "grpc/call.h"
-#include "mvcc/large_response.h"
 
 namespace multiraft::etcd {
 

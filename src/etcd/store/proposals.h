@@ -12,10 +12,10 @@
 
 #include "base/lifetime.h"
 #include "base/task.h"
+#include "etcd/mvcc/machine.h"
 #include "etcd/store/context.h"
 #include "etcd/store/failures.h"
 #include "etcd/store/timer.h"
-#include "mvcc/machine.h"
 
 namespace multiraft::etcd {
 

@@ -4,10 +4,10 @@
 #include <array>
 #include <utility>
 
+#include "etcd/api/cluster.pb.h"
+#include "etcd/snapshot/sha256.h"
 #include "etcd/store/methods.h"
 #include "etcd/store/snapshot_source.h"
-#include "etcd_api/cluster.pb.h"
-#include "etcd_snapshot/sha256.h"
 
 namespace multiraft::etcd {
 namespace {

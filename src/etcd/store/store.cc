@@ -6,9 +6,9 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/handler.h"
 #include "etcd/store/methods.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 

@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "base/lifetime.h"
+#include "etcd/mvcc/count_memo.h"
+#include "etcd/mvcc/machine.h"
 #include "etcd/store/context.h"
 #include "etcd/store/leader_tasks.h"
 #include "etcd/store/proposals.h"
@@ -17,8 +19,6 @@
 #include "etcd/store/timer.h"
 #include "etcd/store/watchers.h"
 #include "grpc/call.h"
-#include "mvcc/count_memo.h"
-#include "mvcc/machine.h"
 
 namespace multiraft::etcd {
 

@@ -1,9 +1,9 @@
 #include <string>
 #include <vector>
 
+#include "etcd/api/cluster.pb.h"
+#include "etcd/api/lock.pb.h"
 #include "etcd/store/testing/sim_store.h"
-#include "etcd_api/cluster.pb.h"
-#include "etcd_api/lock.pb.h"
 #include "kv/revision_floor.h"
 
 namespace multiraft::etcd {

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "etcd/mvcc/command.h"
+#include "etcd/mvcc/machine.h"
 #include "etcd/store/context.h"
 #include "etcd/store/worker_stores.h"
-#include "mvcc/command.h"
-#include "mvcc/machine.h"
 #include "registry/view.h"
 
 namespace multiraft::etcd {

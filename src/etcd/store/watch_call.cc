@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "etcd/api/validation.h"
 #include "etcd/store/methods.h"
-#include "etcd_api/validation.h"
 
 namespace multiraft::etcd {
 namespace {

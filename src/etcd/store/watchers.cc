@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
-#include "etcd_api/validation.h"
+#include "etcd/api/validation.h"
 
 namespace multiraft::etcd {
 namespace {

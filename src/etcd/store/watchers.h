@@ -14,12 +14,12 @@
 
 #include "base/lifetime.h"
 #include "base/span_index.h"
+#include "etcd/mvcc/reads.h"
 #include "etcd/store/context.h"
 #include "etcd/store/event_page.h"
 #include "etcd/store/failures.h"
 #include "etcd/store/row_reader.h"
 #include "etcd/store/timer.h"
-#include "mvcc/reads.h"
 
 namespace multiraft::etcd {
 

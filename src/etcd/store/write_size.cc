@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "etcd_api/validation.h"
+#include "etcd/api/validation.h"
 
 namespace multiraft::etcd {
 namespace {

@@ -2,7 +2,7 @@
 // Estimates what a write to a store will cost, before it is proposed.
 
 #include "admission/write_windows.h"
-#include "mvcc/command.h"
+#include "etcd/mvcc/command.h"
 
 namespace multiraft::etcd {
 

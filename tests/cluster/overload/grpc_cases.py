@@ -1,4 +1,4 @@
-"""The cases of the gRPC methods of a store. src/etcd_api has the numbers of the fields."""
+"""The cases of the gRPC methods of a store. src/etcd/api has the numbers of the fields."""
 
 import itertools
 from collections.abc import Callable, Iterable

@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "api/backup_json.h"
+#include "backup/agent/times.h"
 #include "backup/restore_json.h"
 #include "base/base64.h"
 #include "base/range_groups.h"
-#include "continuous/times.h"
 #include "key_api.h"
 #include "kv/command.h"
 #include "responses/json_fields.h"

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "backup/agent/layout.h"
 #include "backup/archive.h"
-#include "continuous/layout.h"
 #include "second_site.h"
 
 namespace multiraft::backup_sim {

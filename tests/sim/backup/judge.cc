@@ -4,11 +4,11 @@
 #include <utility>
 #include <vector>
 
+#include "backup/agent/catalog.h"
+#include "backup/agent/point_source.h"
+#include "backup/agent/times.h"
+#include "backup/agent/typed_moment.h"
 #include "base/range_groups.h"
-#include "continuous/catalog.h"
-#include "continuous/point_source.h"
-#include "continuous/times.h"
-#include "continuous/typed_moment.h"
 #include "service/health/backup_health.h"
 #include "tool.h"
 

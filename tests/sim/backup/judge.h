@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
+#include "backup/agent/layout.h"
 #include "comparison.h"
-#include "continuous/layout.h"
 #include "scene.h"
 
 namespace multiraft::backup_sim {

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "backup/agent/times.h"
 #include "base/base64.h"
-#include "continuous/times.h"
 #include "kv/stored_value.h"
 #include "responses/json_fields.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/names.h"
+#include "backup/storage/names.h"
 
 namespace multiraft::backup_sim {
 namespace {

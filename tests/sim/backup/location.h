@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 
+#include "backup/storage/packing.h"
+#include "backup/storage/storage.h"
 #include "process.h"
-#include "storage/packing.h"
-#include "storage/storage.h"
 
 namespace multiraft::backup_sim {
 

@@ -5,7 +5,7 @@
 
 #include <utility>
 
-#include "continuous/times.h"
+#include "backup/agent/times.h"
 #include "route.h"
 #include "second_site.h"
 #include "tool.h"

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "applications.h"
-#include "continuous/times.h"
+#include "backup/agent/times.h"
 
 namespace multiraft::backup_sim {
 namespace {

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "continuous/catalog.h"
+#include "backup/agent/catalog.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::backup_sim {

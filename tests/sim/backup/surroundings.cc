@@ -6,12 +6,12 @@
 #include <cstdio>
 #include <utility>
 
+#include "backup/agent/undo_copy.h"
+#include "backup/s3/s3.h"
 #include "base/assert.h"
 #include "cli/exit_cleanup.h"
 #include "client/access.h"
 #include "connection.h"
-#include "continuous/undo_copy.h"
-#include "s3/s3.h"
 #include "tool.h"
 #include "wrapping.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "applications.h"
-#include "continuous/undo_copy.h"
+#include "backup/agent/undo_copy.h"
 #include "faults.h"
 #include "followers.h"
 #include "judge.h"

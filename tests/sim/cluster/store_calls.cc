@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "etcd/api/errors.h"
 #include "etcd/store/stores.h"
-#include "etcd_api/errors.h"
 
 namespace multiraft::sim {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "etcd_api/errors.h"
-#include "etcd_api/rpc.pb.h"
+#include "etcd/api/errors.h"
+#include "etcd/api/rpc.pb.h"
 #include "random_time.h"
 
 namespace multiraft::sim {

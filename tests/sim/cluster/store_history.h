@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "etcd_api/key_value.pb.h"
+#include "etcd/api/key_value.pb.h"
 #include "machines.h"
 
 namespace multiraft::sim {

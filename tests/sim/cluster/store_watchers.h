@@ -8,7 +8,7 @@
 #include <memory>
 #include <string>
 
-#include "etcd_api/rpc.pb.h"
+#include "etcd/api/rpc.pb.h"
 #include "store_calls.h"
 #include "store_history.h"
 

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
+#include "backup/s3/s3.h"
+#include "backup/storage/storage.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/run_command.h"
-#include "s3/s3.h"
-#include "storage/storage.h"
 
 namespace multiraft {
 namespace {
