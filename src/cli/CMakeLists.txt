@@ -19,7 +19,7 @@ mr_module(cli COLD
           snapshot_commands.cc snapshot_use.cc option_rules.cc copy_journal.cc
           backup_record_commands.cc backup_status.cc
   DEPS mr_responses mr_client mr_base Boost::json
-  PRIVATE_DEPS mr_backup mr_client_core mr_continuous mr_security mr_env mr_env_posix CLI11::CLI11
+  PRIVATE_DEPS mr_backup mr_client_core mr_agent mr_security mr_env mr_env_posix CLI11::CLI11
                absl::strings absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
 target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")

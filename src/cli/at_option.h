@@ -18,12 +18,12 @@ inline const OptionSpec kEpochOption = {
     "epoch", "ID", "the history to use if the location has several, as backup inspect lists them"};
 
 struct ChosenTime {
-  std::optional<continuous::Moment> moment{};  ///< Nothing without --at.
+  std::optional<agent::Moment> moment{};  ///< Nothing without --at.
   uint64_t now_ms = 0;
 
-  bool is_relative() const { return moment && moment->form == continuous::Moment::Form::kRelative; }
+  bool is_relative() const { return moment && moment->form == agent::Moment::Form::kRelative; }
   /// Nothing without --at.
-  std::optional<uint64_t> limit_in(const continuous::Catalog& catalog) const;
+  std::optional<uint64_t> limit_in(const agent::Catalog& catalog) const;
 };
 
 /// A command that also works without a cluster asks for the cluster's time only if it matters.

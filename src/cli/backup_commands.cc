@@ -287,7 +287,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   } else if (!session.is_confirmed(arguments, "This restores " + *plan)) {
     return Exit::kUsage;
   }
-  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  const Result<bool> is_continuous = agent::is_continuous(**location);
   if (!is_continuous) return explain(session, is_continuous.status());
   options.revival_command = revival_command(arguments, *is_continuous ? archive.snapshot_ms : 0);
   options.source = point.source.get();

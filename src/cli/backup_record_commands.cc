@@ -46,12 +46,12 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
                            session.get("/v1/backups"), "backups");
 }
 
-/// Only a follower that knows about requests reports the id of its location.
-bool takes_requests(const continuous::Record& record) { return !record.location_id.empty(); }
+/// Only an agent that knows about requests reports the id of its location.
+bool takes_requests(const agent::Record& record) { return !record.location_id.empty(); }
 
 /// Why the agent of this backup may not serve a request. Empty if nothing speaks against it.
-std::string obstacle_to_request(client::Client& client, const continuous::Record& record) {
-  const bool has_no_agent = continuous::has_no_agent(record);
+std::string obstacle_to_request(client::Client& client, const agent::Record& record) {
+  const bool has_no_agent = agent::has_no_agent(record);
   // An agent that makes no progress leaves its turn vacant, but keeps reporting its error.
   if (record.is_failing && (record.follower.empty() || !has_no_agent)) return record.last_error;
   if (has_no_agent) {
@@ -60,10 +60,10 @@ std::string obstacle_to_request(client::Client& client, const continuous::Record
            record.name;
   }
   // A user who may not list the fences learns of one when the backup becomes stale.
-  continuous::FenceList list;
-  (void)continuous::list_fences(client, list, /*retries=*/false);
-  for (const continuous::Fence& fence : list.fences) {
-    if (fence.phase != continuous::Fence::Phase::kAll) continue;
+  agent::FenceList list;
+  (void)agent::list_fences(client, list, /*retries=*/false);
+  for (const agent::Fence& fence : list.fences) {
+    if (fence.phase != agent::Fence::Phase::kAll) continue;
     return "write fence " + fence.id + " stops all restore points; see multiraftctl fence list";
   }
   return record.is_stale ? "the backup is stale" : "";
@@ -71,14 +71,14 @@ std::string obstacle_to_request(client::Client& client, const continuous::Record
 
 /// A base may take hours, and a person watches it. A script waits for a restore point before it
 /// retires a cluster, so that wait fails once an obstacle has outlasted the start of a standby.
-Exit wait_for_request(Session& session, const continuous::Record& requested, bool is_point) {
+Exit wait_for_request(Session& session, const agent::Record& requested, bool is_point) {
   env::Environment& env = session.environment();
   const std::string what = (is_point ? "a restore point of " : "a base of ") + requested.name;
   env::MonotonicTime gives_up_at = env.clock().now() + kPointPatienceNs;
   for (bool is_outage_noted = false;; backup::wait_for(env, 250 * env::kMillisecond)) {
-    std::optional<continuous::Record> record;
+    std::optional<agent::Record> record;
     const backup::MaybeFailure failure =
-        continuous::read_record(session.client(), requested.name, record);
+        agent::read_record(session.client(), requested.name, record);
     if (failure && !backup::is_temporary(*failure)) return session.judge(*failure).exit;
     if (failure && !is_outage_noted) session.report_outage(*failure);
     is_outage_noted = failure.has_value();
@@ -92,8 +92,8 @@ Exit wait_for_request(Session& session, const continuous::Record& requested, boo
     }
     if (is_point && record->point_requests_served >= requested.point_requests) {
       session.show_progress("");
-      const std::string saved = requested.name + " has the restore point " +
-                                continuous::time_text(record->served_point_ms);
+      const std::string saved =
+          requested.name + " has the restore point " + agent::time_text(record->served_point_ms);
       if (!record->is_failing) return session.fail(Exit::kOk, saved);
       return session.fail(Exit::kUnhealthy,
                           saved + " of the keys, but its agent reports an error, so groups or " +
@@ -118,8 +118,8 @@ bool has_old_agent(Session& session, const std::string& name) {
 }
 
 Exit run_backup_now(Session& session, const Arguments& arguments) {
-  std::vector<continuous::Record> records;
-  if (const auto failure = continuous::list_records(session.client(), records)) {
+  std::vector<agent::Record> records;
+  if (const auto failure = agent::list_records(session.client(), records)) {
     return session.judge(*failure).exit;
   }
   if (arguments.has("NAME")) {
@@ -134,7 +134,7 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
                         "requests for a base need cluster version 6" MR_UPGRADE_ADVICE);
   }
   const bool is_point = arguments.has("point");
-  if (is_point && !std::ranges::all_of(records, &continuous::Record::has_checks)) {
+  if (is_point && !std::ranges::all_of(records, &agent::Record::has_checks)) {
     return session.fail(Exit::kUnavailable,
                         "requests for a restore point need cluster version 7" MR_UPGRADE_ADVICE);
   }
@@ -145,14 +145,14 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
                         "later, and wait until it has reached its "
                         "location. For a single backup, use `backup save`");
   }
-  for (const continuous::Record& record : records) {
+  for (const agent::Record& record : records) {
     if (!is_point || !has_old_agent(session, record.name)) continue;
     return session.fail(Exit::kPrecondition,
                         "the agent of " + record.name +
                             " is too old for this request: restart it with this version");
   }
-  const auto request = is_point ? continuous::request_point : continuous::request_base;
-  for (continuous::Record& record : records) {
+  const auto request = is_point ? agent::request_point : agent::request_base;
+  for (agent::Record& record : records) {
     const std::string name = record.name;
     if (const auto failure = request(session.client(), name, record)) {
       return session.judge_write(*failure).exit;
@@ -162,7 +162,7 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
                                               : "; `backup status` shows when it is saved"));
   }
   if (!arguments.has("wait")) return Exit::kOk;
-  for (const continuous::Record& record : records) {
+  for (const agent::Record& record : records) {
     const Exit exit = wait_for_request(session, record, is_point);
     if (exit != Exit::kOk) return exit;
   }
@@ -172,8 +172,8 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
 Exit run_accept_loss(Session& session, const Arguments& arguments) {
   const std::string& name = arguments.text("NAME");
   if (!check_backup_name(session, name)) return Exit::kUsage;
-  continuous::Record record;
-  if (const auto failure = continuous::accept_loss(session.client(), name, record)) {
+  agent::Record record;
+  if (const auto failure = agent::accept_loss(session.client(), name, record)) {
     return session.judge_write(*failure).exit;
   }
   if (!record.is_damaged()) return Exit::kOk;
@@ -182,7 +182,7 @@ Exit run_accept_loss(Session& session, const Arguments& arguments) {
                                             "saved again. Check that its agent is running");
 }
 
-/// A follower that makes no progress is noticed only by its errors.
+/// An agent that makes no progress is noticed only by its errors.
 bool has_reported_between(const responses::BackupRecord& earlier,
                           const responses::BackupRecord& later) {
   return later.reports != earlier.reports || later.last_error_at != earlier.last_error_at;
@@ -196,7 +196,7 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
   if (!record) return record.exit;
   const auto earlier = responses::from_json<responses::BackupRecord>(record.json());
   if (!earlier.follower.empty()) {
-    // A follower reports at least every five seconds, and would create record and feed again.
+    // An agent reports at least every five seconds, and would create record and feed again.
     backup::wait_for(session.environment(), 6 * env::kSecond);
     const Answer later = session.get("/v1/backups/" + encoded);
     if (!later) return later.exit;
@@ -206,7 +206,7 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
                           "an agent of " + name + " is running: stop it first");
     }
   }
-  // Only followers have feeds. A feed with any other name belongs to an application.
+  // Only agents have feeds. A feed with any other name belongs to an application.
   const bool has_feed = name.starts_with("backup-");
   std::string plan = "This deletes the record of the backup " + name + " in the cluster at " +
                      session.options().client.endpoints.front() +
@@ -254,7 +254,7 @@ std::string summary_of_damage(const std::vector<Status>& problems) {
 void explain_unreported(Session& session, const backup::MaybeFailure& failure) {
   if (!failure || backup::is_too_old(*failure) || backup::has_code(*failure, "no_such_backup"))
     return;
-  warn_of_unreported(session, continuous::is_wrong_location(*failure)
+  warn_of_unreported(session, agent::is_wrong_location(*failure)
                                   ? "the cluster's backup of this name is in another location"
                                   : backup::status_of(*failure).message());
 }
@@ -266,7 +266,7 @@ bool report_verified(Session& session, ClusterId owner, const std::string& name,
   const std::unique_ptr<client::Client> client = client_of_owner(session, owner, !damage.empty());
   if (!client) return false;
   const backup::MaybeFailure failure =
-      continuous::report_verification(*client, name, location_id, damage, needs_base);
+      agent::report_verification(*client, name, location_id, damage, needs_base);
   explain_unreported(session, failure);
   return !failure;
 }
@@ -278,18 +278,18 @@ void report_verified(Session& session, const backup::Archive& saved,
   const Result<uint64_t> version = backup::ask_cluster_version(*client);
   if (!version) return warn_of_unreported(session, version.status().message());
   if (!has_feature(*version, Feature::kBackupDetails)) return;
-  std::optional<continuous::Record> record;
-  explain_unreported(session, continuous::read_record(*client, "save", record));
+  std::optional<agent::Record> record;
+  explain_unreported(session, agent::read_record(*client, "save", record));
   // The time identifies the backup even if another machine knows it by another path.
   const uint64_t time_ms = saved.snapshot_ms > 0 ? saved.snapshot_ms : saved.taken_ms;
   if (!record || record->period.newest_ms != time_ms) return;
   explain_unreported(
-      session, continuous::report_verification(*client, record->name, "",
-                                               summary_of_damage(problems), /*needs_base=*/false));
+      session, agent::report_verification(*client, record->name, "", summary_of_damage(problems),
+                                          /*needs_base=*/false));
 }
 
 void report_restored(Session& session, const std::string& source) {
-  if (const backup::MaybeFailure failure = continuous::expect_backup(session.client(), source)) {
+  if (const backup::MaybeFailure failure = agent::expect_backup(session.client(), source)) {
     session.complain("health may not remind you that this cluster has no backup: " +
                      backup::status_of(*failure).message());
   }

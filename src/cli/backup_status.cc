@@ -20,14 +20,14 @@ constexpr size_t kShownGapsMax = 3;
 std::string dated(const responses::BackupRecord& record, const std::optional<std::string>& given,
                   const char* none = "") {
   const std::string time = given.value_or("");
-  const Result<uint64_t> time_ms = continuous::typed_time(time);
-  const Result<uint64_t> now_ms = continuous::typed_time(record.now.value_or(""));
+  const Result<uint64_t> time_ms = agent::typed_time(time);
+  const Result<uint64_t> now_ms = agent::typed_time(record.now.value_or(""));
   if (!time_ms) return none;
   if (!now_ms) return time;
   if (*time_ms >= *now_ms + 1'000) {
-    return time + " (" + continuous::rough_duration(*time_ms - *now_ms) + " in the future)";
+    return time + " (" + agent::rough_duration(*time_ms - *now_ms) + " in the future)";
   }
-  return time + " (" + continuous::rough_duration(*now_ms - std::min(*time_ms, *now_ms)) + " ago)";
+  return time + " (" + agent::rough_duration(*now_ms - std::min(*time_ms, *now_ms)) + " ago)";
 }
 
 std::string saved_groups_text(const responses::BackupRecord& record) {

@@ -139,7 +139,7 @@ void show_health(Session& session, const json::value& health) {
   }
 }
 
-/// A follower adds a restore point every few seconds, which is not worth another report.
+/// An agent adds a restore point every few seconds, which is not worth another report.
 std::string without_backup(json::value health) {
   if (health.is_object()) health.as_object()["backup"] = nullptr;
   return json::serialize(health);

@@ -46,13 +46,13 @@ struct PointRequest {
 };
 
 struct OpenedPoint {
-  std::unique_ptr<continuous::PointSource> source;
+  std::unique_ptr<agent::PointSource> source;
   /// For --at: the time that chooses this point again. Empty for the output of `backup save`.
   std::string at;
   /// Belongs after that time in a command: " --epoch ID" if the location has several histories.
   std::string epoch_option;
   /// Keeps retention from removing the point. Empty for a dry run and for a saved backup.
-  std::optional<continuous::RestoreHold> hold;
+  std::optional<agent::RestoreHold> hold;
   std::optional<ExitCleanup> release_at_signal;
 
   /// Call it before the cluster is first changed. The point then stays held after a failure or a

@@ -14,52 +14,52 @@
 namespace multiraft::cli {
 namespace {
 
-json::object describe_points(const std::vector<continuous::Point>& points) {
+json::object describe_points(const std::vector<agent::Point>& points) {
   json::object document{{"points", points.size()}};
   if (points.empty()) return document;
-  document["from"] = continuous::time_text(points.front().time_ms);
-  document["until"] = continuous::time_text(points.back().time_ms);
+  document["from"] = agent::time_text(points.front().time_ms);
+  document["until"] = agent::time_text(points.back().time_ms);
   return document;
 }
 
-json::object describe_expiry(const continuous::ExpiryPlan& plan) {
+json::object describe_expiry(const agent::ExpiryPlan& plan) {
   json::array directories;
-  for (const continuous::Obsolete& obsolete : plan.obsolete) {
+  for (const agent::Obsolete& obsolete : plan.obsolete) {
     directories.emplace_back(obsolete.directory);
   }
   json::array holds;
-  for (const continuous::HoldFile& hold : plan.holds) {
-    holds.push_back(json::object{{"from", continuous::time_text(hold.segment.time_ms)},
-                                 {"renewed_at", continuous::time_text(hold.written_ms)}});
+  for (const agent::HoldFile& hold : plan.holds) {
+    holds.push_back(json::object{{"from", agent::time_text(hold.segment.time_ms)},
+                                 {"renewed_at", agent::time_text(hold.written_ms)}});
   }
-  return {{"keep", continuous::keep_text(plan.keep_ms)},
+  return {{"keep", agent::keep_text(plan.keep_ms)},
           {"deleted", describe_points(plan.deleted)},
           {"kept", describe_points(plan.kept)},
           {"directories", std::move(directories)},
           {"holds", std::move(holds)}};
 }
 
-std::string points_phrase(const std::vector<continuous::Point>& points) {
+std::string points_phrase(const std::vector<agent::Point>& points) {
   if (points.empty()) return "no restore point";
-  const std::string first = continuous::time_text(points.front().time_ms);
+  const std::string first = agent::time_text(points.front().time_ms);
   if (points.size() == 1) return "the restore point " + first;
   return absl::StrCat(points.size(), " restore points from ", first, " to ",
-                      continuous::time_text(points.back().time_ms));
+                      agent::time_text(points.back().time_ms));
 }
 
-std::string expiry_sentences(const continuous::ExpiryPlan& plan) {
+std::string expiry_sentences(const agent::ExpiryPlan& plan) {
   std::string text = "This will set the period of the backup to " +
-                     continuous::rough_duration(plan.keep_ms) +
+                     agent::rough_duration(plan.keep_ms) +
                      (plan.recorded_keep_ms == 0 || plan.recorded_keep_ms == plan.keep_ms
                           ? ""
-                          : " instead of " + continuous::rough_duration(plan.recorded_keep_ms)) +
+                          : " instead of " + agent::rough_duration(plan.recorded_keep_ms)) +
                      ".\nIt deletes " + points_phrase(plan.deleted);
-  const auto bases = std::ranges::count_if(plan.obsolete, &continuous::Obsolete::is_complete_base);
+  const auto bases = std::ranges::count_if(plan.obsolete, &agent::Obsolete::is_complete_base);
   if (bases > 0) absl::StrAppend(&text, ", with ", bases, bases == 1 ? " base" : " bases");
   text += ".\nIt keeps " + points_phrase(plan.kept) + ".";
-  for (const continuous::HoldFile& hold : plan.holds) {
-    text += "\nA restore that was running at " + continuous::time_text(hold.written_ms) +
-            " needs the files since " + continuous::time_text(hold.segment.time_ms) +
+  for (const agent::HoldFile& hold : plan.holds) {
+    text += "\nA restore that was running at " + agent::time_text(hold.written_ms) +
+            " needs the files since " + agent::time_text(hold.segment.time_ms) +
             (plan.ignores_holds ? ". It will fail, and cannot be continued."
                                 : ", so they stay. If it was given up, add --ignore-holds.");
   }
@@ -67,14 +67,14 @@ std::string expiry_sentences(const continuous::ExpiryPlan& plan) {
 }
 
 /// True unless all that is wrong lies in the directories that the plan deletes anyway.
-bool keeps_damage(const continuous::ExpiryPlan& plan, const std::vector<Status>& problems) {
+bool keeps_damage(const agent::ExpiryPlan& plan, const std::vector<Status>& problems) {
   const auto is_deleted = [&plan](const std::string& path) {
-    return std::ranges::any_of(plan.obsolete, [&path](const continuous::Obsolete& obsolete) {
+    return std::ranges::any_of(plan.obsolete, [&path](const agent::Obsolete& obsolete) {
       return path.starts_with(obsolete.directory + "/");
     });
   };
   return std::ranges::any_of(problems, [&](const Status& problem) {
-    const std::set<std::string> files = continuous::named_files({problem});
+    const std::set<std::string> files = agent::named_files({problem});
     return files.empty() || !std::ranges::all_of(files, is_deleted);
   });
 }
@@ -94,11 +94,11 @@ Exit run_expire(Session& session, const Arguments& arguments) {
         Exit::kNotFound,
         location.describe("") + " is no continuous backup; give the location of backup follow");
   }
-  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  const Result<agent::Catalog> catalog = agent::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  const Result<continuous::ExpiryPlan> plan = continuous::plan_expiry(
+  const Result<agent::ExpiryPlan> plan = agent::plan_expiry(
       location, *catalog,
-      {keep_ms, continuous::wall_ms(session.environment().clock()), arguments.has("ignore-holds")});
+      {keep_ms, agent::wall_ms(session.environment().clock()), arguments.has("ignore-holds")});
   if (!plan) return explain_backup_error(session, plan.status());
   const std::vector<Status> problems = catalog->problems();
   for (const Status& problem : problems) {
@@ -114,8 +114,8 @@ Exit run_expire(Session& session, const Arguments& arguments) {
     return Exit::kOk;
   }
   if (!session.is_confirmed(arguments, expiry_sentences(*plan))) return Exit::kUsage;
-  const Status expired = continuous::expire(
-      location, *plan, [&](const std::string& text) { session.show_progress(text); });
+  const Status expired =
+      agent::expire(location, *plan, [&](const std::string& text) { session.show_progress(text); });
   session.show_progress("");
   if (!expired) {
     return explain_backup_error(

@@ -10,7 +10,7 @@
 namespace multiraft::cli {
 namespace {
 
-using continuous::Fence;
+using agent::Fence;
 
 Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
   const Answer answer = session.get("/v1/fences");
@@ -42,12 +42,12 @@ Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
 }
 
 /// `id` is that of a fence around lost keys, or "lost" for all of them.
-Exit accept_losses(Session& session, const continuous::FenceList& list, const std::string& id) {
+Exit accept_losses(Session& session, const agent::FenceList& list, const std::string& id) {
   bool is_found = false;
   for (const Fence& fence : list.fences) {
     if (!fence.is_loss() || (id != "lost" && id != fence.id)) continue;
     is_found = true;
-    const Status lifted = continuous::lift_fence(session.client(), fence);
+    const Status lifted = agent::lift_fence(session.client(), fence);
     if (!lifted) return explain_backup_error(session, lifted);
   }
   if (is_found || id == "lost") return Exit::kOk;
@@ -56,8 +56,8 @@ Exit accept_losses(Session& session, const continuous::FenceList& list, const st
 }
 
 Exit run_fence_lift(Session& session, const Arguments& arguments) {
-  continuous::FenceList list;
-  if (const auto failure = continuous::list_fences(session.client(), list)) {
+  agent::FenceList list;
+  if (const auto failure = agent::list_fences(session.client(), list)) {
     const Exit exit = session.judge(*failure).exit;
     return exit == Exit::kOk ? explain_backup_error(session, backup::status_of(*failure)) : exit;
   }
@@ -77,7 +77,7 @@ Exit run_fence_lift(Session& session, const Arguments& arguments) {
   if (!is_refused() && fence.phase != Fence::Phase::kLifting) {
     const std::string holder =
         absl::StrCat("lift-", absl::Hex(session.environment().random_u64(), absl::kZeroPad16));
-    const Status taken = continuous::take_fence_over(session.client(), holder, fence);
+    const Status taken = agent::take_fence_over(session.client(), holder, fence);
     if (!taken) return explain_backup_error(session, taken);
   }
   if (is_refused()) {
@@ -86,7 +86,7 @@ Exit run_fence_lift(Session& session, const Arguments& arguments) {
                         "clients use them as they are, add --half-applied. Its note says: " +
                             fence.note);
   }
-  const Status lifted = continuous::lift_fence(session.client(), fence);
+  const Status lifted = agent::lift_fence(session.client(), fence);
   return lifted ? Exit::kOk : explain_backup_error(session, lifted);
 }
 

@@ -10,7 +10,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "backup/agent/follower.h"
+#include "backup/agent/agent.h"
 #include "backup/agent/record.h"
 #include "backup/agent/times.h"
 #include "backup/workers.h"
@@ -66,9 +66,9 @@ std::string full_location(const storage::Storage& location, const std::string& e
   return std::string(host.data()) + ":" + (error ? name : path.string());
 }
 
-Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments) {
+Result<agent::FollowOptions> read_follow_options(const Arguments& arguments) {
   constexpr int64_t kEveryNsMax = 3'600 * env::kSecond;
-  continuous::FollowOptions options;
+  agent::FollowOptions options;
   MR_RETURN_IF_ERROR(read_interval(arguments, "every", "100ms", options.every_ns));
   MR_RETURN_IF_ERROR(read_interval(arguments, "base-every", "1s", options.base_every_ns));
   MR_RETURN_IF_ERROR(read_interval(arguments, "groups-every", "1s", options.groups_every_ns));
@@ -111,7 +111,7 @@ Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments
 
 Exit run_follow(Session& session, const Arguments& arguments) {
   env::Environment& env = session.environment();
-  Result<continuous::FollowOptions> options = read_follow_options(arguments);
+  Result<agent::FollowOptions> options = read_follow_options(arguments);
   if (!options) return session.refuse_usage(options.status().message());
   const auto location = open_location(env, arguments);
   if (!location) return session.refuse_usage(location.status().message());
@@ -119,17 +119,17 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   // Session::complain() would block while the last restore point is being saved.
   options->log = [&env](const std::string& text) {
     std::fprintf(stderr, "multiraftctl: %s %s\n",
-                 continuous::time_text(continuous::wall_ms(env.clock())).c_str(),
+                 agent::time_text(agent::wall_ms(env.clock())).c_str(),
                  printable_message(text).c_str());
   };
   // An idle stream has a heartbeat every ten seconds, so a longer silence is a node that hangs.
   client::Options limits = session.options().client;
   limits.silence_timeout_ms = std::min<int64_t>(limits.silence_timeout_ms, 15'000);
-  continuous::Follower follower(
+  agent::Agent follower(
       [&] { return std::make_unique<backup::Clients>(env, session.access(), limits); }, **location,
       std::move(*options));
   // Kubernetes and the unit for systemd kill the process after 30 seconds.
-  constexpr unsigned kClosingSeconds = continuous::kLastPointPatienceNs / env::kSecond + 5;
+  constexpr unsigned kClosingSeconds = agent::kLastPointPatienceNs / env::kSecond + 5;
   const auto close = [&] {
     set_status_after_cleanup(static_cast<int>(follower.close() ? Exit::kOk : Exit::kFailure));
   };
@@ -159,7 +159,7 @@ Result<int64_t> read_keep_ns(const Arguments& arguments) {
   if (keep_ns == 0 || keep_ns >= kDayNs || arguments.has(kShortKeepOption.name)) return keep_ns;
   return Status(StatusCode::kInvalidArgument,
                 "--keep " + arguments.text("keep") + " would delete restore points after " +
-                    continuous::rough_duration(static_cast<uint64_t>(keep_ns / env::kMillisecond)) +
+                    agent::rough_duration(static_cast<uint64_t>(keep_ns / env::kMillisecond)) +
                     ". The unit m means minutes, so write months in days, such as 180d. If you "
                     "want less than a day, add --allow-short-keep");
 }
@@ -180,11 +180,11 @@ Result<uint64_t> read_max_age_seconds(const Arguments& arguments) {
 
 void report_saved(Session& session, const storage::Storage& location,
                   const backup::Archive& archive, uint64_t max_age_seconds) {
-  continuous::Report report{.name = "save", .location = full_location(location)};
+  agent::Report report{.name = "save", .location = full_location(location)};
   report.restore_point_ms = archive.snapshot_ms > 0 ? archive.snapshot_ms : archive.taken_ms;
   if (max_age_seconds > 0) report.max_age_seconds = max_age_seconds;
-  continuous::Record record;
-  const backup::MaybeFailure failure = continuous::send_report(session.client(), report, record);
+  agent::Record record;
+  const backup::MaybeFailure failure = agent::send_report(session.client(), report, record);
   if (!failure || backup::is_too_old(*failure)) return;
   session.complain("the backup is complete, but health will not show it: " +
                    backup::status_of(*failure).message());

@@ -156,7 +156,7 @@ Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& locat
                     path + " does not exist. Check the path, and that its volume is mounted");
     }
   }
-  return continuous::is_continuous(location);
+  return agent::is_continuous(location);
 }
 
 std::string place_word(const std::string& place) {

@@ -19,7 +19,7 @@ std::vector<OptionSpec> location_options(std::vector<OptionSpec> others);
 /// request. kInvalidArgument says which argument is wrong. `env` outlives the result.
 Result<std::unique_ptr<storage::Storage>> open_location(env::Environment& env,
                                                         const Arguments& arguments);
-/// As continuous::is_continuous(), for a backup that is to be read. kNotFound if the location is a
+/// As agent::is_continuous(), for a backup that is to be read. kNotFound if the location is a
 /// directory that does not exist.
 Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& location);
 /// A path or a URL as a word for a shell, which means the same in any working directory.

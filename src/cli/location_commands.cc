@@ -19,7 +19,7 @@
 namespace multiraft::cli {
 namespace {
 
-using continuous::time_text;
+using agent::time_text;
 
 /// Null without --endpoints. It does not wait long, because the saved cluster may be gone.
 std::unique_ptr<client::Client> brief_client(Session& session) {
@@ -29,31 +29,31 @@ std::unique_ptr<client::Client> brief_client(Session& session) {
   return client::make_client(session.environment(), session.access(), limits);
 }
 
-json::object describe_point(const continuous::RestorePlan& plan) {
+json::object describe_point(const agent::RestorePlan& plan) {
   return {{"keys", time_text(plan.point.time_ms)},
           {"epoch", plan.epoch},
           {"groups_from", time_text(plan.groups_from_ms)},
           {"groups_until", time_text(plan.groups_until_ms)},
-          {"base", continuous::base_directory(plan.base)},
+          {"base", agent::base_directory(plan.base)},
           {"change_files", plan.changes.size()}};
 }
 
-json::array describe_archives(const continuous::Catalog& catalog) {
-  std::map<continuous::RunId, json::object> in_order;
+json::array describe_archives(const agent::Catalog& catalog) {
+  std::map<agent::RunId, json::object> in_order;
   for (const auto& [id, segment] : catalog.segments()) {
     if (!segment.has_base || segment.history != catalog.selected_history()) continue;
-    const continuous::RunId& base = *segment.start->base;
+    const agent::RunId& base = *segment.start->base;
     in_order[id] = {{"time", time_text(id.time_ms)},
                     {"kind", "base"},
                     {"bytes", catalog.bases().at(base).bytes},
-                    {"directory", continuous::base_directory(base)}};
+                    {"directory", agent::base_directory(base)}};
   }
   for (const auto& [id, groups] : catalog.group_sets()) {
     if (!groups.state || groups.history != catalog.selected_history()) continue;
     in_order[id] = {{"time", time_text(groups.taken_ms)},
                     {"kind", "groups"},
                     {"bytes", groups.bytes},
-                    {"directory", continuous::groups_directory(id)}};
+                    {"directory", agent::groups_directory(id)}};
   }
   json::array archives;
   for (auto& [id, archive] : in_order) archives.push_back(std::move(archive));
@@ -61,16 +61,16 @@ json::array describe_archives(const continuous::Catalog& catalog) {
 }
 
 /// What a restore of the newest point takes besides the keys.
-json::array describe_newest_copies(const continuous::Catalog& catalog) {
-  const std::vector<continuous::Point> points = catalog.restore_points();
+json::array describe_newest_copies(const agent::Catalog& catalog) {
+  const std::vector<agent::Point> points = catalog.restore_points();
   if (points.empty()) return {};
-  const continuous::RestorePlan plan = catalog.plan_for(points.back(), UINT64_MAX);
+  const agent::RestorePlan plan = catalog.plan_for(points.back(), UINT64_MAX);
   json::array copies;
   const auto add = [&](const std::string& part, uint64_t time_ms, const std::string& directory) {
     copies.push_back(
         json::object{{"part", part}, {"time", time_text(time_ms)}, {"directory", directory}});
   };
-  add("keys", plan.point.time_ms, continuous::base_directory(plan.base));
+  add("keys", plan.point.time_ms, agent::base_directory(plan.base));
   if (plan.users_ms != 0) add("users and rules", plan.users_ms, plan.registry_directory());
   for (const auto& [group, copy] : plan.copies) {
     add("group " + to_string(group), copy.current_ms, copy.directory);
@@ -78,9 +78,9 @@ json::array describe_newest_copies(const continuous::Catalog& catalog) {
   return copies;
 }
 
-json::array describe_histories(const continuous::Catalog& catalog) {
+json::array describe_histories(const agent::Catalog& catalog) {
   json::array histories;
-  for (const continuous::History& history : catalog.histories()) {
+  for (const agent::History& history : catalog.histories()) {
     histories.push_back(json::object{{"epoch", history.name},
                                      {"from", time_text(history.first_ms)},
                                      {"until", time_text(history.last_ms)},
@@ -90,25 +90,24 @@ json::array describe_histories(const continuous::Catalog& catalog) {
   return histories;
 }
 
-json::array describe_gaps(const continuous::Catalog& catalog) {
+json::array describe_gaps(const agent::Catalog& catalog) {
   json::array gaps;
-  for (const continuous::Gap& gap : continuous::reported_gaps(catalog, 0)) {
-    gaps.push_back(
-        json::object{{"from", time_text(gap.from_ms)},
-                     {"until", time_text(gap.until_ms)},
-                     {"length", continuous::rough_duration(gap.until_ms - gap.from_ms)}});
+  for (const agent::Gap& gap : agent::reported_gaps(catalog, 0)) {
+    gaps.push_back(json::object{{"from", time_text(gap.from_ms)},
+                                {"until", time_text(gap.until_ms)},
+                                {"length", agent::rough_duration(gap.until_ms - gap.from_ms)}});
   }
   return gaps;
 }
 
-void show_catalog(Session& session, const continuous::Catalog& catalog, bool lists_points,
+void show_catalog(Session& session, const agent::Catalog& catalog, bool lists_points,
                   const std::vector<Status>& problems) {
   json::object document;
   for (const auto& [id, segment] : catalog.segments()) {
     if (segment.start) document["cluster"] = to_string(segment.start->cluster);
   }
   json::array periods;
-  for (const continuous::Period& period : catalog.periods()) {
+  for (const agent::Period& period : catalog.periods()) {
     periods.push_back(json::object{{"from", time_text(period.first_ms)},
                                    {"until", time_text(period.last_ms)},
                                    {"points", period.points}});
@@ -127,7 +126,7 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
   document["problems"] = std::move(messages);
   if (lists_points) {
     json::array points;
-    for (const continuous::Point& point : catalog.restore_points()) {
+    for (const agent::Point& point : catalog.restore_points()) {
       points.push_back(json::object{{"time", time_text(point.time_ms)}});
     }
     document["points"] = std::move(points);
@@ -168,16 +167,16 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
 
 /// A copy has the identity of its original, so its result must not reach that record.
 bool may_report(Session& session, const Arguments& arguments, storage::Storage& location,
-                const continuous::Identity& identity) {
+                const agent::Identity& identity) {
   const std::unique_ptr<client::Client> client = brief_client(session);
   if (!client) return true;
-  std::optional<continuous::Record> record;
-  const backup::MaybeFailure failure = continuous::read_record(*client, identity.name, record);
+  std::optional<agent::Record> record;
+  const backup::MaybeFailure failure = agent::read_record(*client, identity.name, record);
   if (!failure && (!record || record->location_id != identity.id)) return true;
   const Result<bool> is_recorded =
       failure ? Result<bool>(backup::status_of(*failure))
-              : continuous::is_recorded_location(session.environment(), *client, location,
-                                                 address_of(location, arguments), *record);
+              : agent::is_recorded_location(session.environment(), *client, location,
+                                            address_of(location, arguments), *record);
   if (is_recorded && *is_recorded) return true;
   session.complain("health will not show this result: " +
                    (is_recorded ? "the cluster's backup is in " + record->location +
@@ -198,7 +197,7 @@ std::string advice_after_damage(bool needs_base, bool is_reported) {
 }
 
 /// kConflict if the point lacks keys that were closed as lost. A restore reads the same registry.
-Status check_point_has_keys(storage::Storage& location, const continuous::RestorePlan& plan) {
+Status check_point_has_keys(storage::Storage& location, const agent::RestorePlan& plan) {
   const auto directory = storage::subdirectory(location, plan.registry_directory());
   const auto source = backup::open_archive(*directory);
   if (!source) return source.status();
@@ -212,9 +211,9 @@ Status check_point_has_keys(storage::Storage& location, const continuous::Restor
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
   const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kIfNeeded);
   if (!at) return session.refuse_usage(at.status().message());
-  Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  Result<agent::Catalog> catalog = agent::Catalog::load(location);
   // Retention may have removed files while they were listed.
-  if (catalog && !catalog->problems().empty()) catalog = continuous::Catalog::load(location);
+  if (catalog && !catalog->problems().empty()) catalog = agent::Catalog::load(location);
   catalog = with_chosen_history(std::move(catalog), arguments);
   if (!catalog) return explain_backup_error(session, catalog.status());
   const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
@@ -228,8 +227,7 @@ Exit inspect_continuous(Session& session, const Arguments& arguments, storage::S
     }
     return Exit::kOk;
   }
-  const Result<continuous::RestorePlan> plan =
-      continuous::plan_at(*catalog, at->moment, at->now_ms);
+  const Result<agent::RestorePlan> plan = agent::plan_at(*catalog, at->moment, at->now_ms);
   if (!plan) return explain_backup_error(session, plan.status());
   session.show(keys_sentence(*plan, *at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
                describe_point(*plan));
@@ -237,31 +235,31 @@ Exit inspect_continuous(Session& session, const Arguments& arguments, storage::S
 }
 
 Exit verify_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
-  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  const Result<agent::Catalog> catalog = agent::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
   const auto problems =
-      continuous::verify(session.environment(), location, *catalog,
-                         [&](const std::string& text) { session.show_progress(text); });
+      agent::verify(session.environment(), location, *catalog,
+                    [&](const std::string& text) { session.show_progress(text); });
   session.show_progress("");
   if (!problems) return explain_backup_error(session, problems.status());
-  const continuous::DamageSummary damage = continuous::summarize_damage(location, *problems);
-  const bool needs_base = continuous::needs_new_base(location, *catalog, *problems);
+  const agent::DamageSummary damage = agent::summarize_damage(location, *problems);
+  const bool needs_base = agent::needs_new_base(location, *catalog, *problems);
   bool is_reported = false;
-  if (const auto identity = continuous::read_identity(location); identity && *identity) {
-    const continuous::Identity& own = **identity;
+  if (const auto identity = agent::read_identity(location); identity && *identity) {
+    const agent::Identity& own = **identity;
     is_reported = may_report(session, arguments, location, own) &&
                   report_verified(session, own.cluster, own.name, own.id, damage.text,
                                   needs_base || !damage.is_complete);
   }
   if (!problems->empty()) {
     // The periods must leave out the damaged points even if verify could leave no marks.
-    const auto marked = continuous::Catalog::load(location, continuous::named_files(*problems));
+    const auto marked = agent::Catalog::load(location, agent::named_files(*problems));
     show_catalog(session, marked ? *marked : *catalog, /*lists_points=*/false, *problems);
     return session.fail(Exit::kFailure, advice_after_damage(needs_base, is_reported));
   }
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
   if (catalog->periods().empty()) return Exit::kNotFound;
-  const Result<continuous::RestorePlan> newest = catalog->plan(std::nullopt);
+  const Result<agent::RestorePlan> newest = catalog->plan(std::nullopt);
   const bool lacks_groups = warn_of_missing_groups(session, newest);
   const Status whole = newest ? check_point_has_keys(location, *newest) : Status::ok();
   if (whole.code() == StatusCode::kConflict) {

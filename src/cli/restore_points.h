@@ -10,13 +10,13 @@
 
 namespace multiraft::cli {
 
-std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at);
-std::string groups_sentence(const continuous::RestorePlan& plan);
+std::string keys_sentence(const agent::RestorePlan& plan, uint64_t asked_ms, bool has_at);
+std::string groups_sentence(const agent::RestorePlan& plan);
 /// Returns true if the plan lacks groups.
-bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePlan>& plan);
+bool warn_of_missing_groups(Session& session, const Result<agent::RestorePlan>& plan);
 /// Applies --epoch.
-Result<continuous::Catalog> with_chosen_history(Result<continuous::Catalog> catalog,
-                                                const Arguments& arguments);
-bool has_other_history(const continuous::Catalog& catalog);
+Result<agent::Catalog> with_chosen_history(Result<agent::Catalog> catalog,
+                                           const Arguments& arguments);
+bool has_other_history(const agent::Catalog& catalog);
 
 }  // namespace multiraft::cli

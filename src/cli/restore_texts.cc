@@ -20,7 +20,7 @@ std::string span_text(const std::string& start, const std::string& end) {
 
 }  // namespace
 
-Result<std::string> restore_plan(Session& session, continuous::PointSource& source,
+Result<std::string> restore_plan(Session& session, agent::PointSource& source,
                                  const backup::Restorer::Options& options) {
   const backup::Archive& archive = source.archive();
   const std::string route = " of cluster " + to_string(archive.cluster) + " into the cluster at " +
@@ -60,7 +60,7 @@ Result<std::string> restore_plan(Session& session, continuous::PointSource& sour
 
 std::string revival_command(const Arguments& arguments, uint64_t at_ms) {
   std::string command = "multiraftctl backup rollback " + location_words(arguments);
-  if (at_ms != 0) command += " --at " + continuous::time_text(at_ms);
+  if (at_ms != 0) command += " --at " + agent::time_text(at_ms);
   if (arguments.has("only")) {
     command += " --start FIRST_KEY --end END_KEY";
   } else {

@@ -11,7 +11,7 @@
 namespace multiraft::cli {
 
 /// Says what a restore does, and which keys become unavailable. Follows "This restores".
-Result<std::string> restore_plan(Session& session, continuous::PointSource& source,
+Result<std::string> restore_plan(Session& session, agent::PointSource& source,
                                  const backup::Restorer::Options& options);
 
 /// The rollback that brings back the expired keys of this restore. `at_ms` is 0 for a single

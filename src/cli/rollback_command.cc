@@ -19,10 +19,10 @@
 namespace multiraft::cli {
 namespace {
 
-using continuous::Difference;
-using continuous::RollbackCounts;
-using continuous::RollbackOptions;
-using continuous::RollbackSummary;
+using agent::Difference;
+using agent::RollbackCounts;
+using agent::RollbackOptions;
+using agent::RollbackSummary;
 using Existing = RollbackOptions::Existing;
 
 /// Clients cannot write the keys while the question waits for its reply.
@@ -53,7 +53,7 @@ std::string counts_text(const RollbackCounts& counts, bool replaces,
 
 /// Follows "This will" or "This would".
 std::string rollback_plan(const RollbackCounts& found, const RollbackOptions& options) {
-  const continuous::RollbackScope& scope = options.scope;
+  const agent::RollbackScope& scope = options.scope;
   std::string plan = counts_text(found, scope.replaces, {"create", "overwrite", "delete", "keep"});
   if (scope.prefix != scope.new_prefix) {
     plan +=
@@ -227,7 +227,7 @@ class RollbackDialogue {
   const RollbackOptions& options_;
   std::atomic<bool> is_refused_{false};
   backup::Clients clients_;
-  continuous::Rollback rollback_;
+  agent::Rollback rollback_;
 };
 
 Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpelling& spelling) {
@@ -274,9 +274,7 @@ Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpell
   // A relative time, or none, would choose a later point, which may have the mistake.
   options->command = repeating_command(
       arguments, options->scope, point.at.empty() ? "" : " --at " + point.at + point.epoch_option);
-  options->undo_command = [&](const continuous::Undo& undo) {
-    return undoing_command(arguments, undo);
-  };
+  options->undo_command = [&](const agent::Undo& undo) { return undoing_command(arguments, undo); };
   RollbackDialogue dialogue(session, arguments, **location, point, *options);
   const bool can_be_confirmed = arguments.has("yes") || isatty(STDIN_FILENO) != 0;
   return arguments.has("dry-run") || !can_be_confirmed ? dialogue.preview() : dialogue.run();

@@ -87,15 +87,14 @@ std::vector<OptionRule> with_rollback_rules(std::vector<OptionRule> others) {
   return others;
 }
 
-Result<continuous::RollbackOptions> read_rollback_options(const Arguments& arguments,
-                                                          bool replaces) {
+Result<agent::RollbackOptions> read_rollback_options(const Arguments& arguments, bool replaces) {
   MR_RETURN_IF_ERROR(check_rollback_keys(arguments));
-  continuous::RollbackOptions options{.is_live = arguments.has("live"),
-                                      .continues = arguments.has("continue"),
-                                      .allows_empty = arguments.has("allow-empty"),
-                                      .allows_other_cluster = arguments.has("other-cluster"),
-                                      .waives_undo = arguments.has("no-undo")};
-  continuous::RollbackScope& scope = options.scope;
+  agent::RollbackOptions options{.is_live = arguments.has("live"),
+                                 .continues = arguments.has("continue"),
+                                 .allows_empty = arguments.has("allow-empty"),
+                                 .allows_other_cluster = arguments.has("other-cluster"),
+                                 .waives_undo = arguments.has("no-undo")};
+  agent::RollbackScope& scope = options.scope;
   scope.replaces = replaces;
   scope.prefix = arguments.text("prefix");
   scope.new_prefix = arguments.text("to-prefix", scope.prefix);
@@ -125,7 +124,7 @@ Result<std::unique_ptr<storage::Storage>> open_undo_location(env::Environment& e
   return Status(place.status().code(), "--undo-to " + place.status().message());
 }
 
-std::string repeating_command(const Arguments& arguments, const continuous::RollbackScope& scope,
+std::string repeating_command(const Arguments& arguments, const agent::RollbackScope& scope,
                               const std::string& point_words) {
   std::string command = "multiraftctl backup rollback " + location_words(arguments) + point_words +
                         given_words(arguments, {"prefix", "start", "end", "to-prefix", "ttl"});
@@ -142,7 +141,7 @@ std::string repeating_command(const Arguments& arguments, const continuous::Roll
   return command;
 }
 
-std::string undoing_command(const Arguments& arguments, const continuous::Undo& undo) {
+std::string undoing_command(const Arguments& arguments, const agent::Undo& undo) {
   std::string command = "multiraftctl backup rollback ";
   command += undo.copy.empty() ? location_words(arguments) + " --at " + undo.at
                                : location_words(at_place(arguments, undo.copy));

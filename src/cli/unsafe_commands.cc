@@ -60,8 +60,8 @@ void warn_if_provisional(Session& session, const json::value& plan) {
 
 /// Says what the table of the recovered groups does not. `began_ms` is a time before the recovery.
 void explain_losses(Session& session, const json::value& answer, bool removes, uint64_t began_ms) {
-  // A follower soon saves the state that the recovery has left.
-  const std::string at = ". For a continuous backup, add --at " + continuous::time_text(began_ms) +
+  // An agent soon saves the state that the recovery has left.
+  const std::string at = ". For a continuous backup, add --at " + agent::time_text(began_ms) +
                          ", or the point before it if that time is in a gap";
   const json::value* survivor = find_field(answer, "registry_survivor");
   if (survivor != nullptr) {

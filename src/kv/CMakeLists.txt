@@ -1,6 +1,6 @@
 mr_module(kv
   PUBLIC rocks/rocks_open.h
-         change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
+         change_observer.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
          counter.h refill.h restore_mark.h request_retention.h pins/merge_limits.h
          pins/snapshot_limits.h

@@ -19,7 +19,7 @@ namespace multiraft::kv {
 namespace {
 
 /// Counts the changes since the last gap.
-class CountingFeed final : public ChangeFeed {
+class CountingFeed final : public ChangeObserver {
  public:
   bool wants(GroupId) override { return true; }
   void committed(GroupId, Revision after, Revision through, std::span<const Change> all) override {

@@ -497,7 +497,7 @@ TEST_P(CommandsTest, Report_IsPassedOnAndChangesNothing) {
   EXPECT_THAT(testing::contents_of(*machine_), IsEmpty());
 }
 
-TEST_P(CommandsTest, ChangeFeed_NobodyWatchesForAWhile_KnowsThatItMissedSomething) {
+TEST_P(CommandsTest, ChangeObserver_NobodyWatchesForAWhile_KnowsThatItMissedSomething) {
   run_one(encode_put("a", "1"));
   mirror_.wanted = false;
   run_one(encode_put("b", "1"));

@@ -15,7 +15,7 @@
 
 #include "base/footprint.h"
 #include "base/limits.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/outcome.h"
 #include "kv/pins/history_reads.h"
 #include "kv/range_descriptor.h"
@@ -243,7 +243,7 @@ class KvEngine : public StateMachineEngine {
 
 /// Receive events of groups. Must outlive the engine; null: no receiver.
 struct KvListeners {
-  ChangeFeed* changes = nullptr;
+  ChangeObserver* changes = nullptr;
   CheckpointSink* checkpoints = nullptr;
   TxnTables* transactions = nullptr;
   StoreMachine* stores = nullptr;  ///< If null, replicas stop before commands of stores.

@@ -29,8 +29,8 @@
 #include "node/node.h"
 #include "node/usage_probe.h"
 #include "service/node_service.h"
-#include "service/watch/watch_feed.h"
-#include "upkeep/feed_tap.h"
+#include "service/watch/watch_dispatcher.h"
+#include "upkeep/change_tap.h"
 #include "upkeep/pins/pin_keeper.h"
 #include "upkeep/range_upkeep.h"
 #include "upkeep/request_space.h"
@@ -151,7 +151,7 @@ class KvNode {
   keyspace::Router& router(uint32_t worker) { return *routers_[worker]; }
   admission::Controller& admission() { return *admission_; }
   const kv::KvEngine& engine() const { return *engine_; }
-  service::WatchFeed& watch_feed() { return watch_feed_; }
+  service::WatchDispatcher& watch_feed() { return watch_feed_; }
   /// Any thread.
   KvNodeStats stats() const;
   /// Any thread. It only reads a few counters of each worker.
@@ -180,10 +180,10 @@ class KvNode {
   const KvNodeOptions options_;
   const env::EventHistory no_events_;
   upkeep::StateComparer comparer_;
-  service::WatchFeed watch_feed_;
+  service::WatchDispatcher watch_feed_;
   UsageProbe usage_probe_;
   upkeep::RangeUpkeep ranges_;
-  upkeep::FeedTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
+  upkeep::ChangeTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
   upkeep::PinKeeper pin_keeper_;
   upkeep::RequestSpace request_space_;
   mutable keyspace::Transactions transactions_;

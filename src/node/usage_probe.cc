@@ -29,7 +29,7 @@ void find_usage(host::NodeHost& host, const host::ReadPermit& permit,
 }  // namespace
 
 void UsageProbe::start(host::NodeHost& host, const env::Clock& clock,
-                       const service::WatchFeed& feed) {
+                       const service::WatchDispatcher& feed) {
   host_ = &host;
   clock_ = &clock;
   feed_ = &feed;

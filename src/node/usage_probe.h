@@ -7,7 +7,7 @@
 #include "env/clock.h"
 #include "host/node_host.h"
 #include "nodes/self_report.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::node {
 
@@ -19,7 +19,7 @@ class UsageProbe {
   nodes::GroupUsage usage() const { return usage_.load(); }
 
   /// All must exist until the host has stopped.
-  void start(host::NodeHost& host, const env::Clock& clock, const service::WatchFeed& feed);
+  void start(host::NodeHost& host, const env::Clock& clock, const service::WatchDispatcher& feed);
   /// Call it before the host stops, and not on one of the host's threads. Idempotent.
   void stop();
 
@@ -32,7 +32,7 @@ class UsageProbe {
 
   host::NodeHost* host_ = nullptr;
   const env::Clock* clock_ = nullptr;
-  const service::WatchFeed* feed_ = nullptr;
+  const service::WatchDispatcher* feed_ = nullptr;
   std::atomic<nodes::GroupUsage> usage_{nodes::GroupUsage::kUnknown};
   LogIndex checked_;  ///< The applied index to which usage_ refers.
   bool is_running_ = false;

@@ -6,7 +6,7 @@ mr_module(server COLD
           config_file.cc heap_trimmer.cc security_plan.cc store_ports.cc restored_copy.cc
           memory_meter.cc flag_units.cc start_warnings.cc setting_sources.cc history_metrics.cc backup_metrics.cc
   DEPS mr_node mr_security mr_rest mr_service mr_upkeep mr_cluster mr_kv mr_host mr_env_posix mr_base
-  PRIVATE_DEPS mr_etcd_port mr_api mr_backup mr_client mr_continuous mr_legacy mr_registry mr_state_dir absl::flags
+  PRIVATE_DEPS mr_etcd_port mr_api mr_backup mr_client mr_agent mr_legacy mr_registry mr_state_dir absl::flags
                absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)
 target_link_libraries(mr_server PRIVATE mr_commit)

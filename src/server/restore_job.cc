@@ -53,7 +53,7 @@ Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
                 "restore --key-file"};
   }
   if (source.status().code() == StatusCode::kNotFound) {
-    if (const Result<bool> is_continuous = continuous::is_continuous(*files);
+    if (const Result<bool> is_continuous = agent::is_continuous(*files);
         is_continuous && *is_continuous) {
       return {StatusCode::kConflict,
               "-restore: " + directory +

@@ -4,7 +4,7 @@ mr_module(service
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          health/backup_health.h
-         service.h watch/change_history.h watch/watch.h watch/watch_feed.h
+         service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
          txn/waste_shares.h
@@ -16,7 +16,7 @@ mr_module(service
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
           health/zones.cc health/zone_census.cc health/feed_health.cc health/backup_health.cc
-          watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
+          watch/change_history.cc watch/watch.cc watch/watch_dispatcher.cc watch/audience.cc
           watch/lineage_reader.cc health/cut_health.cc health/voter_census.cc backup_records.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc

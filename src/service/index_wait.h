@@ -6,7 +6,7 @@
 #include "base/task.h"
 #include "env/clock.h"
 #include "env/executor.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 

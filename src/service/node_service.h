@@ -24,7 +24,7 @@
 #include "service/registry_ranges.h"
 #include "service/service.h"
 #include "service/txn/part_reader.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 
@@ -44,7 +44,7 @@ struct NodeServiceContext {
   env::Clock* clock = nullptr;
   env::MonotonicTime started;
   admission::Controller* admission = nullptr;
-  WatchFeed* watch_feed = nullptr;
+  WatchDispatcher* watch_feed = nullptr;
   const env::EventHistory* events = nullptr;
   const nodes::ReportTable* reports = &no_reports;
   std::string program_version;

@@ -114,7 +114,7 @@ class NodeServiceReadsTest : private OldIndex, public ::testing::Test {
   env::SimNetwork network_{scheduler_, 2};
   env::SimEnvironment env_;
   host::testing::FailingListener listener_;
-  WatchFeed feed_;
+  WatchDispatcher feed_;
   std::unique_ptr<kv::KvEngine> engine_ = kv::make_memory_engine({&feed_, nullptr});
   std::unique_ptr<host::NodeHost> host_;
   std::optional<admission::Controller> admission_;

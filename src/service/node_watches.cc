@@ -137,7 +137,7 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
                       std::move(wake), std::move(done));
   }
   if (is_range_group(group) && request.from) {
-    std::optional<WatchFeed::Lineage> lineage =
+    std::optional<WatchDispatcher::Lineage> lineage =
         context_.watch_feed->lineage_of(group, request.key, request.keys_end(), *request.from);
     if (!lineage) {
       feed.reset();

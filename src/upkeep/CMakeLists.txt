@@ -1,5 +1,5 @@
 mr_module(upkeep
-  PUBLIC feed_tap.h expiry_sweeper.h range_load.h range_meter.h range_sizer.h split_border.h split_policy.h
+  PUBLIC change_tap.h expiry_sweeper.h range_load.h range_meter.h range_sizer.h split_border.h split_policy.h
          leader_balancer.h state_comparer.h range_upkeep.h key_span.h doubted_groups.h
          revision_raiser.h request_space.h request_sweeper.h pins/pin_keeper.h
   SOURCES expiry_sweeper.cc range_load.cc range_meter.cc range_sizer.cc split_border.cc

@@ -13,7 +13,7 @@
 
 #include "base/mutex.h"
 #include "base/prng.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/command.h"
 #include "multiraft/types.h"
 #include "upkeep/key_span.h"

@@ -31,7 +31,8 @@ class RangeUpkeep {
   /// `env` must outlive this object.
   explicit RangeUpkeep(env::Environment& env) : env_(env) {}
 
-  /// For the FeedTap, and for the service, which counts its reads and asks whether a range is full.
+  /// For the ChangeTap, and for the service, which counts its reads and asks whether a range is
+  /// full.
   RangeMeter& meter() { return meter_; }
   /// `options` gives the node, the limits, the intervals and `thread_busy_ns`; the rest is set
   /// here.

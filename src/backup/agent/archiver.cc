@@ -9,7 +9,7 @@
 #include "backup/agent/times.h"
 #include "backup/save.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr int64_t kBasePollNs = env::kSecond;
@@ -148,7 +148,7 @@ env::MonotonicTime Archiver::save_base_if_due() {
                        rough_duration(static_cast<uint64_t>(pause_ns / env::kMillisecond)));
   }
   const MutexLock lock(mutex_);
-  // Without a stream, only the base can show that this follower gets anywhere.
+  // Without a stream, only the base can show that this agent gets anywhere.
   if (!planner_.tip()) place_.reporter.note_write(result);
   planner_.end_base(saved.is_ok(), clock_.now());
   wake_due_check();
@@ -180,7 +180,7 @@ Status Archiver::save_base(SnapshotRequest& request) {
     snapshot = request.snapshot;
     return failure;
   };
-  // A follower that has taken over deletes unfinished archives.
+  // An agent that has taken over deletes unfinished archives.
   saving.before_manifest = [&]() -> Status {
     if (!request.is_served) return {StatusCode::kUnavailable, "the cluster has no ranges yet"};
     return place_.confirm_turn().status();
@@ -203,4 +203,4 @@ Status Archiver::save_base(SnapshotRequest& request) {
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

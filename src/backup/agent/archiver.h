@@ -1,5 +1,5 @@
 #pragma once
-// The work of a follower that runs beside its stream of changes: it saves bases, checks the
+// The work of an agent that runs beside its stream of changes: it saves bases, checks the
 // location, reports what can be restored, and applies retention.
 
 #include <absl/functional/function_ref.h>
@@ -19,7 +19,7 @@
 #include "backup/snapshot_holder.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Has one thread for bases and one for checks, which do the I/O that a ChainPlanner asks for. Its
 /// methods are for the stream.
@@ -50,7 +50,7 @@ class Archiver {
   void serve_snapshot(BeginBase begin);
   /// See GroupSaver::save_changed(). Any thread.
   Status save_changed_groups() { return groups_.save_changed(); }
-  /// For a follower that is ending. Blocks.
+  /// For an agent that is ending. Blocks.
   void save_ages() {
     checks_.run_between_steps([this] { retention_.save_ages(); });
   }
@@ -101,4 +101,4 @@ class Archiver {
   Routine checks_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

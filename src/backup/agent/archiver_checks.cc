@@ -6,7 +6,7 @@
 #include "backup/agent/damage.h"
 #include "backup/agent/point_choice.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// After --adopt-epoch, the points of the former histories stay until they expire. A period without
@@ -176,4 +176,4 @@ void Archiver::report_contents(const Catalog& catalog, const Before& before, uin
   });
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

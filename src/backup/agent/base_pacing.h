@@ -7,9 +7,9 @@
 #include "base/backoff.h"
 #include "env/clock.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
-/// No I/O. It outlasts the turns of a follower.
+/// No I/O. It outlasts the turns of an agent.
 class BasePacing {
  public:
   enum class Reason : uint8_t { kSchedule, kRepair, kRequest };
@@ -58,4 +58,4 @@ class BasePacing {
   env::MonotonicTime calm_at_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

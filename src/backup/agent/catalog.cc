@@ -8,7 +8,7 @@
 #include "backup/agent/histories.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 void Catalog::sort_into_histories(const Identity* identity) {
   adopted_ = selected_ = identity != nullptr ? identity->epoch : last_history(segments_);
@@ -59,7 +59,7 @@ std::string Catalog::epoch_of(const Point& point) const {
   return start && start->lineage ? start->lineage->epoch : backup::kFirstEpoch;
 }
 
-/// A follower that was replaced can add points to its segment after the next one has begun. So a
+/// An agent that was replaced can add points to its segment after the next one has begun. So a
 /// segment is compared with the point that it continues, and only without one with the last point.
 void Catalog::count_eras(const std::string& history) {
   constexpr uint64_t kFirstEra = 1;
@@ -206,7 +206,7 @@ std::vector<Period> Catalog::periods() const {
     const Segment& segment = segments_.at(point.segment);
     const SegmentStart& start = *segment.start;
     const bool was_running = segment.is_marked_last && start.previous && start.previous->number > 0;
-    // Before the first point of a follower or of a chain, nobody saw whether the keys changed.
+    // Before the first point of an agent or of a chain, nobody saw whether the keys changed.
     const bool is_first =
         start.base ? point.number == 0 && !start.previous : point.number == 1 && !was_running;
     const uint64_t pause_ms = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
@@ -246,7 +246,7 @@ std::vector<Status> Catalog::problems() const {
     if (segment.is_marked_saved && !segment.has_base && segment.start && segment.start->base) {
       add(missing_base(*segment.start->base));
     }
-    // A follower that was killed while it wrote START has left an empty directory.
+    // An agent that was killed while it wrote START has left an empty directory.
     const bool is_empty = !segment.start && segment.changes.empty();
     if (is_empty || (!segment.foundation && segment.lacks_any_base)) continue;
     add(check_chain({id, segment.written}));
@@ -275,4 +275,4 @@ std::vector<Status> Catalog::problems() const {
   return problems;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

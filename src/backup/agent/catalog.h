@@ -12,9 +12,9 @@
 #include "backup/archive.h"
 #include "backup/storage/storage.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
-/// While nothing changes, a follower adds a point after about the first time, and at most the
+/// While nothing changes, an agent adds a point after about the first time, and at most the
 /// second.
 inline constexpr uint64_t kIdleRefreshMs = 15'000;
 inline constexpr uint64_t kIdlePauseMs = 35'000;
@@ -121,14 +121,14 @@ struct Period {
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
   uint64_t points = 0;
-  uint64_t next_due_ms = 0;  ///< A follower that runs has saved another point by this time.
+  uint64_t next_due_ms = 0;  ///< An agent that runs has saved another point by this time.
   Point first{};
   Point last{};
 };
 
 /// Nothing if the location has no identity file.
 Result<std::optional<Identity>> read_identity(storage::Storage& storage);
-/// True if a follower has written to the location.
+/// True if an agent has written to the location.
 Result<bool> is_continuous(storage::Storage& storage);
 
 /// Makes each later catalog read this file, and treat it as missing if it is still damaged. Does
@@ -144,7 +144,7 @@ Result<std::vector<Point>> list_points(storage::Storage& storage, const RunId& s
 Result<std::map<RunId, Segment>> load_segments(storage::Storage& storage,
                                                const std::string& adopted);
 
-/// A view of a location, made from its listings and small files. A follower may write meanwhile.
+/// A view of a location, made from its listings and small files. An agent may write meanwhile.
 /// Restore points, periods, the tip and the choice of a plan cover only the selected history, which
 /// at first is the adopted one.
 class Catalog {
@@ -242,4 +242,4 @@ std::string last_history(const std::map<RunId, Segment>& segments);
 /// The last point of a segment that exists.
 Point last_point(const RunId& id, const Segment& segment);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

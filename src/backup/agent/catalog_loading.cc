@@ -13,7 +13,7 @@
 #include "backup/source.h"
 #include "backup/workers.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// One file that cannot be read, for whatever reason, must not keep the others from being restored.
@@ -253,7 +253,7 @@ Point last_point(const RunId& id, const Segment& segment) {
 }
 
 /// Segments are read in their order, then the sets, and then the bases. Whatever a segment or a set
-/// refers to was written before it, so a follower that writes meanwhile cannot make a file look
+/// refers to was written before it, so an agent that writes meanwhile cannot make a file look
 /// missing.
 Result<Catalog> Catalog::load(storage::Storage& storage, const std::set<std::string>& suspects,
                               env::Environment* env) {
@@ -268,4 +268,4 @@ Result<Catalog> Catalog::load(storage::Storage& storage, const std::set<std::str
   return catalog;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

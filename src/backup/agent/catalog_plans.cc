@@ -8,7 +8,7 @@
 #include "backup/agent/times.h"
 #include "kv/snapshot_format.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A base or a set, as a source of groups.
@@ -326,4 +326,4 @@ void Catalog::plan_groups(
   }
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

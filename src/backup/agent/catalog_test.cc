@@ -2,7 +2,7 @@
 
 #include "backup/agent/test_location.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using testing::ElementsAre;
@@ -37,7 +37,7 @@ TEST(Catalog, AChainLeadsPastABaseThatWasNeverFinished) {
   EXPECT_TRUE(location.catalog().problems().empty());
 }
 
-TEST(Catalog, TwoFollowersFromOnePoint_LeaveTwoChainsThatBothHold) {
+TEST(Catalog, TwoAgentsFromOnePoint_LeaveTwoChainsThatBothHold) {
   TestLocation location;
   const Point shared = location.add_changes(location.add_base(100), 110);
   const Point taken_over = location.add_changes(location.add_segment(111, shared), 130);
@@ -109,7 +109,7 @@ TEST(Catalog, WhileTheBaseAfterALostFeedIsSaved_OnlyTheOldChainIsOffered) {
   EXPECT_TRUE(location.catalog().problems().empty());
 }
 
-TEST(Catalog, ATimeWithoutAFollower_DividesThePeriods_ButAnIdleOneDoesNot) {
+TEST(Catalog, ATimeWithoutAnAgent_DividesThePeriods_ButAnIdleOneDoesNot) {
   TestLocation location;
   const Point idle = location.add_changes(location.add_base(100), 30'000);
   EXPECT_EQ(location.catalog().periods().size(), 1);
@@ -171,4 +171,4 @@ TEST(Catalog, AStorageThatFails_IsNotTakenForDamage) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The times of two nodes may differ by this much without a new base.
@@ -180,4 +180,4 @@ RestorablePeriod ChainPlanner::claim(std::vector<Point>& points, const Before& b
   return {.oldest_ms = oldest_ms, .newest_ms = newest_ms};
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -12,7 +12,7 @@
 #include "backup/agent/record.h"
 #include "env/clock.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Has no I/O, clock or lock. It lasts for one turn. The stream, the bases and the checks report
 /// their events in any interleaving, and each of them keeps the order of its own states.
@@ -127,4 +127,4 @@ class ChainPlanner {
   uint64_t verified_ms_ = 0;  ///< Each `verify` is followed by a check.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 
 #include "base/prng.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 class ChainPlanning : public testing::Test {
@@ -249,4 +249,4 @@ TEST(ChainPlanner, AnyInterleaving_ReportsOnlyCheckedPoints_AndRecoversWhenTheFa
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -8,7 +8,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The clocks of the nodes differ a little, and the stream moves between them.
@@ -123,4 +123,4 @@ Status ChainWriter::begin_segment(SegmentStart start, uint64_t time_ms) {
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

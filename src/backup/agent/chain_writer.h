@@ -11,7 +11,7 @@
 #include "backup/change_reader.h"
 #include "backup/snapshot_holder.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Where a chain can be continued.
 struct ChainEnd {
@@ -55,4 +55,4 @@ class ChainWriter {
   uint64_t known_until_ms_ = 0;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr std::string_view kChangeFileMagic = "MRMTCHNG";
@@ -138,4 +138,4 @@ Result<ChangeFileHeader> ChangeFileParser::finish() const {
   return header_;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -13,7 +13,7 @@
 #include "backup/storage/storage.h"
 #include "base/limits.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct ChangeFileHeader {
   Point point{};
@@ -67,4 +67,4 @@ class ChangeFileParser {
   std::string last_key_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

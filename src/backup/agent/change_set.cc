@@ -9,7 +9,7 @@
 #include "env/external_sorter.h"
 #include "kv/stored_value.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr size_t kMergeBufferBytes = 8 * limits::kMiB;
@@ -126,4 +126,4 @@ Result<bool> ChangeSet::Cursor::hides(std::string_view key) {
   return *deleted_in > 0;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -13,7 +13,7 @@
 #include "backup/progress.h"
 #include "kv/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Its memory hardly grows with the changes. Several cursors may read it at once.
 class ChangeSet {
@@ -57,4 +57,4 @@ class ChangeSet {
 /// Fails unless the file of `header` continues from the position with this checksum.
 Status check_link(storage::Storage& storage, const ChangeFileHeader& header, uint64_t position);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

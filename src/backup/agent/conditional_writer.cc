@@ -9,7 +9,7 @@
 #include "responses/keys.h"
 #include "responses/reader.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 namespace json = boost::json;
@@ -64,4 +64,4 @@ backup::MaybeFailure write_unless_changed(client::Client& client,
   return write_unless_changed(client, {&creation, 1}, now_ms);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

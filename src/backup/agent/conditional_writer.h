@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "multiraft/client.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Each write also has a comparison.
 inline constexpr size_t kConditionalWritesMax = limits::kTransactionItemsMax / 2;
@@ -19,4 +19,4 @@ inline constexpr size_t kConditionalWritesMax = limits::kTransactionItemsMax / 2
 backup::MaybeFailure write_unless_changed(client::Client& client,
                                           std::span<const PlannedWrite> writes, uint64_t now_ms);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -11,7 +11,7 @@
 #include "backup/agent/point_choice.h"
 #include "backup/agent/record.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 struct NamedFile {
@@ -139,4 +139,4 @@ Status note_damage(storage::Storage& storage, const Point& point, const Status& 
                             "damage and report it to health"};
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -1,5 +1,5 @@
 #pragma once
-// Passes on what a reader has learned about damaged files: to catalogs, the follower and the user.
+// Passes on what a reader has learned about damaged files: to catalogs, the agent and the user.
 
 #include <set>
 #include <string>
@@ -8,7 +8,7 @@
 #include "backup/agent/layout.h"
 #include "backup/storage/storage.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The paths, within the location, of the files that these errors name.
 std::set<std::string> named_files(const std::vector<Status>& problems);
@@ -16,7 +16,7 @@ std::set<std::string> named_files(const std::vector<Status>& problems);
 /// The result of `verify` for the cluster's record.
 struct DamageSummary {
   std::string text;  ///< Empty if there is no problem. The same damage gives the same text.
-  /// False if `text` has no room for all files that need a mark. The follower can then trust only
+  /// False if `text` has no room for all files that need a mark. The agent can then trust only
   /// a new base.
   bool is_complete = true;
 };
@@ -30,4 +30,4 @@ void mark_named_files(storage::Storage& storage, const std::string& summary);
 /// file where it may write, and adds what the user can do. Other errors are returned as they are.
 Status note_damage(storage::Storage& storage, const Point& point, const Status& error);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -12,7 +12,7 @@
 #include "backup/agent/verify.h"
 #include "env/posix/posix_env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 class Damage : public testing::Test {
@@ -115,7 +115,7 @@ TEST_F(Damage, AHole_DividesThePeriods_HoweverShortItIs) {
   EXPECT_THAT(ends, testing::ElementsAre(120, 230, 530));
 }
 
-TEST_F(Damage, TheLastPointOfAnIdleFollower_FollowsNoHole) {
+TEST_F(Damage, TheLastPointOfAnIdleAgent_FollowsNoHole) {
   add_chains(1);
   const Point last = location.add_changes(location.add_segment(131, chains[0][3]), 15'000);
   EXPECT_EQ(location.catalog().periods().size(), 2);
@@ -167,4 +167,4 @@ TEST_F(Damage, TheNextSample_FindsThatOldPointsAreGone_WithFewRequests) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 
 #include "base/limits.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr size_t kSpanBufferBytes = 2 * limits::kMiB;
@@ -114,4 +114,4 @@ Result<uint64_t> DeletedSpans::Cursor::turn_of(std::string_view key) {
   }
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

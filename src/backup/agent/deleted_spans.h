@@ -11,7 +11,7 @@
 #include "backup/key_span.h"
 #include "env/external_sorter.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// An application can delete millions of small spans, so they are sorted in a temporary file. Only
 /// spans that lie inside each other are in memory together. Call add(), then finish(), and then
@@ -45,4 +45,4 @@ class DeletedSpans {
   SortedRecords steps_;  ///< Each record has the turn of the keys up to the next record.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

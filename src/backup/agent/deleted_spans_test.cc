@@ -9,7 +9,7 @@
 #include "base/prng.h"
 #include "env/posix/posix_env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// Number 0 is the empty key.
@@ -61,4 +61,4 @@ TEST(DeletedSpans, MoreSpansThanFitIntoMemory_AreReadFromAnyKey) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -3,7 +3,7 @@
 #include <set>
 #include <string>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 Result<ExpiryPlan> plan_expiry(storage::Storage& storage, const Catalog& catalog,
                                const ExpiryOptions& options) {
@@ -24,7 +24,7 @@ Result<ExpiryPlan> plan_expiry(storage::Storage& storage, const Catalog& catalog
   }
   plan.oldest_segment = options.ignores_holds ? unheld : with_holds(catalog, unheld, plan.holds);
   plan.obsolete = find_obsolete(catalog, plan.oldest_segment);
-  // Only the follower knows which archives it is still saving.
+  // Only the agent knows which archives it is still saving.
   std::erase_if(plan.obsolete, [](const Obsolete& obsolete) {
     return obsolete.kind == Obsolete::Kind::kUnfinished;
   });
@@ -60,4 +60,4 @@ Status expire(storage::Storage& storage, const ExpiryPlan& plan, const backup::P
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

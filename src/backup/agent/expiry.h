@@ -1,6 +1,6 @@
 #pragma once
 // Shortens the history of a continuous backup at an operator's request. It needs no cluster, and a
-// follower may be running.
+// agent may be running.
 
 #include <cstdint>
 #include <vector>
@@ -9,7 +9,7 @@
 #include "backup/agent/retention_files.h"
 #include "backup/progress.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct ExpiryOptions {
   uint64_t keep_ms = 0;
@@ -39,4 +39,4 @@ Result<ExpiryPlan> plan_expiry(storage::Storage& storage, const Catalog& catalog
 /// the rest of the backup is intact, and a new plan finishes the work.
 Status expire(storage::Storage& storage, const ExpiryPlan& plan, const backup::Progress& progress);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

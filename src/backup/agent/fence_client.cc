@@ -7,7 +7,7 @@
 #include "registry/fence.h"
 #include "responses/json_fields.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 namespace json = boost::json;
@@ -123,4 +123,4 @@ backup::MaybeFailure write_behind_fence(client::Client& client, const Fence& fen
   return write_behind_fence(client, fence, writes.subspan(writes.size() / 2));
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

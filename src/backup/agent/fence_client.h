@@ -11,7 +11,7 @@
 #include "backup/key_span.h"
 #include "multiraft/client.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 inline constexpr size_t kFencedWritesMax = 1'000;
 
@@ -62,4 +62,4 @@ Status lift_fence(client::Client& client, const Fence& fence);
 backup::MaybeFailure write_behind_fence(client::Client& client, const Fence& fence,
                                         std::span<const PlannedWrite> writes);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

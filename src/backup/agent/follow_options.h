@@ -1,5 +1,5 @@
 #pragma once
-// The settings of a follower.
+// The settings of an agent.
 
 #include <cstdint>
 #include <string>
@@ -7,7 +7,7 @@
 #include "backup/progress.h"
 #include "env/clock.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct FollowOptions {
   int64_t every_ns = 5 * env::kSecond;
@@ -17,11 +17,11 @@ struct FollowOptions {
   int64_t small_groups_every_ns = 45 * env::kSecond;
   int64_t verify_every_ns = 86'400 * env::kSecond;        ///< Between the beginnings of two passes.
   uint64_t verify_bytes_per_second = uint64_t{16} << 20;  ///< 0 leaves it to `backup verify`.
-  int64_t keep_ns = 0;             ///< 0: that of the location's last follower, or else seven days.
+  int64_t keep_ns = 0;             ///< 0: that of the location's last agent, or else seven days.
   uint64_t max_age_seconds = 300;  ///< Health reports an older restore point.
   size_t parallel = 0;             ///< See backup::Saver::Options.
   std::string temporary_directory;
-  /// Names the storage for the cluster, which expects the same backup there from then on. Followers
+  /// Names the storage for the cluster, which expects the same backup there from then on. Agents
   /// that begin the same one at once find each other by it.
   std::string location;
   /// If this is the cluster's epoch, the location continues with it although it holds another.
@@ -36,4 +36,4 @@ struct FollowOptions {
   }
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -1,4 +1,4 @@
-// Which location a follower accepts, and how often it uploads a base.
+// Which location an agent accepts, and how often it uploads a base.
 
 #include <gmock/gmock.h>
 
@@ -6,7 +6,7 @@
 #include "backup/agent/identification.h"
 #include "backup/agent/test_location.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 class Identify : public testing::Test {
@@ -98,4 +98,4 @@ TEST(BasePacing, TheFirstRepairIsImmediate_AndRepeatedOnesWait) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -4,7 +4,7 @@
 #include "backup/agent/test_location.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kNoonMs = 1'927'627'200'000;
@@ -219,4 +219,4 @@ TEST(ChangeFile, WithSpansThatAreEmptyOrOverlap_IsRefused) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

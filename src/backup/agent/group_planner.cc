@@ -7,7 +7,7 @@
 #include "base/limits.h"
 #include "registry/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kLargeGroupBytes = 64 * limits::kMiB;
@@ -383,4 +383,4 @@ void GroupPlanner::end_large_group() {
   large_.erase(last_large_);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

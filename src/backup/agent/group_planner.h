@@ -16,7 +16,7 @@
 #include "base/backoff.h"
 #include "env/clock.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// A group that is deleted and created again has other founders.
 using FoundersByGroup = std::map<GroupId, std::vector<ReplicaId>>;
@@ -170,4 +170,4 @@ class GroupPlanner {
   bool is_saving_large_ = false;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/prng.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A cluster and a location around a planner. Steps take no time.
@@ -352,4 +352,4 @@ TEST(GroupPlanner, AnyFaults_NeverClaimAnUnsavedWrite_AndAllIsSavedWhenTheyEnd) 
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// This looks only at the record that the last report has brought.
@@ -170,4 +170,4 @@ Status GroupSaver::save(GroupSet& set, const GroupPlanner::Order& order) {
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -13,7 +13,7 @@
 #include "backup/agent/workplace.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Does the I/O that a GroupPlanner asks for. Each set has the registry and the groups that have
 /// changed. A group that fails is left out and tried again. A large group gets its own set on a
@@ -55,4 +55,4 @@ class GroupSaver {
   Routine large_groups_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

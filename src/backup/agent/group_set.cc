@@ -12,7 +12,7 @@
 #include "backup/workers.h"
 #include "registry/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A group that is down delays the others by this much.
@@ -224,7 +224,7 @@ Result<backup::Archive> GroupSet::write_files(storage::Storage& directory,
     }
   }
 
-  // A follower that has taken over deletes unfinished archives.
+  // An agent that has taken over deletes unfinished archives.
   const Result<uint64_t> now_ms = place_.confirm_turn();
   if (!now_ms) return now_ms.status();
   // A restore to a time before `taken_ms` does not use the set, so that time must not be too early.
@@ -251,4 +251,4 @@ Status GroupSet::first_failure() const {
                           why.message()};
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -15,7 +15,7 @@
 #include "backup/agent/workplace.h"
 #include "backup/archive.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The explicit groups and stores that the cluster has now. Reads only the registry, and blocks.
 Result<FoundersByGroup> list_explicit_groups(const backup::Clients& clients);
@@ -62,4 +62,4 @@ class GroupSet {
   std::set<GroupId> dispensable_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

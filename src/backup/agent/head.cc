@@ -8,7 +8,7 @@
 
 #include "backup/agent/layout.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 bool Mark::names(const RunId& segment) const {
   return sequence == segment.sequence && nonce == segment.nonce;
@@ -62,4 +62,4 @@ std::optional<Head> Head::parse(std::string_view text) {
   return is_valid && head.text() == text ? std::optional(head) : std::nullopt;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

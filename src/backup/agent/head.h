@@ -10,7 +10,7 @@
 
 #include "base/field_codec.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct RunId;
 struct Point;
@@ -57,4 +57,4 @@ void fields(Io& io, T& head) {
   io.require(head.marks.size() <= Head::kMarksMax);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using SegmentAt = Segments::const_iterator;
@@ -290,4 +290,4 @@ Rivalry judge_rivalry(const Segments& segments, const Writer& writer) {
   return rivalry;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

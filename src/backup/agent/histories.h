@@ -10,7 +10,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/agent/record.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 using Segments = std::map<RunId, Segment>;
 
@@ -61,4 +61,4 @@ struct Rivalry {
 
 Rivalry judge_rivalry(const Segments& segments, const Writer& writer);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -10,7 +10,7 @@
 #include "backup/agent/point_choice.h"
 #include "backup/agent/test_location.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using testing::HasSubstr;
@@ -356,4 +356,4 @@ TEST_F(Histories, ALocationIsBehind_OnlyIfItLacksTheNewestRecordedPoint) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -5,7 +5,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/agent/histories.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 HistoryGuard::HistoryGuard(storage::Storage& storage, const Reporter& reporter, Lineage lineage,
                            uint32_t nonce)
@@ -74,4 +74,4 @@ Lineage HistoryGuard::lineage(Head follows) const {
   return lineage;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -10,7 +10,7 @@
 #include "backup/storage/storage.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// One for each turn. Any thread may use it.
 class HistoryGuard {
@@ -46,4 +46,4 @@ class HistoryGuard {
   uint64_t interruptions_ MR_GUARDED_BY(mutex_);  ///< Before the last check.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -1,4 +1,4 @@
-// Random histories of followers, against the states that they have recorded.
+// Random histories of agents, against the states that they have recorded.
 
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "env/posix/posix_env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 env::Environment& history_env() {
@@ -18,7 +18,7 @@ env::Environment& history_env() {
   return *env;
 }
 
-/// Followers that are restarted, lose their feed, leave bases unfinished and wake up too late.
+/// Agents that are restarted, lose their feed, leave bases unfinished and wake up too late.
 class RandomHistory {
  public:
   RandomHistory(uint64_t seed, size_t value_bytes) : random_(seed), value_bytes_(value_bytes) {
@@ -175,7 +175,7 @@ TEST(ContinuousHistory, Retention_KeepsEachMomentOfThePeriod_WhereverItIsInterru
     const uint64_t from_ms = history.location.times().back() - kKeepMs;
     const auto plans = plans_since(history.location.catalog(), from_ms, history.now_ms);
     const size_t files = storage.files().size();
-    // The follower returns after a long time, and each attempt is killed after one removal.
+    // The agent returns after a long time, and each attempt is killed after one removal.
     for (size_t attempts = 0;; ++attempts) {
       ASSERT_LE(attempts, 2 * files);
       const Catalog catalog = history.location.catalog();
@@ -228,4 +228,4 @@ TEST(ContinuousHistory, Retention_IsNotMovedByALabelFromTheFuture) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -8,7 +8,7 @@
 #include "backup/agent/catalog.h"
 #include "base/crc32c.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr std::string_view kFollowedPrefix = "backup-";
@@ -27,7 +27,7 @@ const Record* record_at(const std::vector<Record>& records, const std::string& l
 }
 
 /// For a location without an identity file. Nothing if no segment names a cluster. Change files
-/// alone prove nothing: a follower writes them below a mount point that has just been unmounted.
+/// alone prove nothing: an agent writes them below a mount point that has just been unmounted.
 Result<std::optional<Identity>> owner_of(storage::Storage& storage, const storage::Listing& top) {
   if (top.files.empty() && top.directories.empty()) return std::optional<Identity>();
   const Result<bool> is_ours = is_continuous(storage);
@@ -82,7 +82,7 @@ std::vector<Record> backups_besides(std::vector<Record> records, const std::stri
 
 Result<Identification> identify(storage::Storage& storage, const std::string& location,
                                 ClusterId cluster, const std::vector<Record>& records) {
-  // Another follower may be writing the first files, so the identity is read last.
+  // Another agent may be writing the first files, so the identity is read last.
   Result<storage::Listing> top = storage.list("");
   if (!top) return top.status();
   std::erase(top->directories, "lost+found");
@@ -121,4 +121,4 @@ Result<Identification> identify(storage::Storage& storage, const std::string& lo
   return found;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -8,10 +8,10 @@
 #include "backup/agent/record.h"
 #include "backup/storage/storage.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The name of the record with this FollowOptions::location, or else an unused name that each
-/// follower of it would choose.
+/// agent of it would choose.
 std::string guess_name(const std::vector<Record>& records, const std::string& location);
 
 struct Identification {
@@ -19,7 +19,7 @@ struct Identification {
   bool is_stored = false;  ///< The location's identity file has all of it.
 };
 
-/// Read `records` first, because a follower tells the cluster an id only after it has stored it.
+/// Read `records` first, because an agent tells the cluster an id only after it has stored it.
 /// kAlreadyExists: the location holds something else. kConflict: it is the backup of another
 /// cluster, or not the one that the records expect, as when a mount is missing.
 Result<Identification> identify(storage::Storage& storage, const std::string& location,
@@ -28,4 +28,4 @@ Result<Identification> identify(storage::Storage& storage, const std::string& lo
 /// The continuous backups that the cluster has, unless the one called `name` is among them.
 std::vector<Record> backups_besides(std::vector<Record> records, const std::string& name);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -3,7 +3,7 @@
 #include "backup/lock_value.h"
 #include "base/assert.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A write gives its time to live in whole seconds, and counts it from the leader's clock.
@@ -59,4 +59,4 @@ KeyComparison compare_key(const std::optional<KeyState>& saved, const std::optio
   return {live ? Difference::kChanged : Difference::kMissing, saved->expires_ms};
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

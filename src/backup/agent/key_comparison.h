@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct KeyState {
   std::string_view value;
@@ -40,4 +40,4 @@ struct KeyComparison {
 KeyComparison compare_key(const std::optional<KeyState>& saved, const std::optional<KeyState>& live,
                           const ExpiryRules& rules);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

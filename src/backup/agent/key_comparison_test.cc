@@ -4,7 +4,7 @@
 
 #include <optional>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kPointMs = 1'000'000;
@@ -101,4 +101,4 @@ TEST(CompareKey, KeyThatIsAboutToExpire_NeverBecomesPermanent) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

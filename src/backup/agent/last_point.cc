@@ -2,7 +2,7 @@
 
 #include "backup/feed_reader.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// Ends the stream at its first checkpoint, which is cut after the connection was made.
@@ -48,4 +48,4 @@ Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshot
   return last;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

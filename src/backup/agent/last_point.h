@@ -1,15 +1,15 @@
 #pragma once
-// The restore point that a follower saves when it stops.
+// The restore point that an agent saves when it stops.
 
 #include "backup/agent/chain_writer.h"
 #include "backup/agent/workplace.h"
 #include "backup/snapshot_holder.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Takes the feed over, and writes a segment with one point, which has all writes that were
 /// acknowledged before the call. Blocks until that is done or the turn ends.
 Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshots,
                               const ChainEnd& end);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

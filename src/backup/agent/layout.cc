@@ -8,7 +8,7 @@
 
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 template <class Io, MaybeConst<SegmentStart> T>
 void fields(Io& io, T& start) {
@@ -155,4 +155,4 @@ Result<SegmentStart> decode_start(std::string_view bytes) {
   return start;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -15,7 +15,7 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 inline const std::string kIdentityFile = "CONTINUOUS";
 inline const std::string kBasesDirectory = "bases";
@@ -24,7 +24,7 @@ inline const std::string kChangesDirectory = "changes";
 inline const std::string kStartFile = "START";
 /// An empty file in a segment, which tells a base that was lost from one that was never finished.
 inline const std::string kSavedFile = "SAVED";
-/// An empty file in a segment that a running follower has begun only for its last point.
+/// An empty file in a segment that a running agent has begun only for its last point.
 inline const std::string kLastFile = "LAST";
 /// Followed by the number of a change file, it names an empty file in a segment. The pause before
 /// that point is a gap, however short it is, because keys have changed in it.
@@ -103,7 +103,7 @@ struct SegmentStart {
   std::optional<Point> previous{};  ///< Has the same position, and is in an earlier segment.
   std::optional<RunId> base{};      ///< Its keys are those at the time of `id`.
   uint64_t every_ms = 0;            ///< The interval of the checkpoints.
-  uint64_t keep_ms = 0;             ///< The retention, for a follower that is not given one.
+  uint64_t keep_ms = 0;             ///< The retention, for an agent that is not given one.
   std::optional<Lineage> lineage{};
   friend bool operator==(const SegmentStart&, const SegmentStart&) = default;
 };
@@ -131,4 +131,4 @@ std::string preamble(std::string_view magic, uint32_t version = 1);
 /// Accepts only the first version.
 Status check_preamble(std::string_view bytes, std::string_view magic);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

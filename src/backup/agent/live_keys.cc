@@ -11,7 +11,7 @@
 #include "kv/snapshot_format.h"
 #include "responses/json_fields.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 LiveKeys::LiveKeys(client::Client& client, const backup::KeySpan& span,
                    const std::string& fence_token)
@@ -68,4 +68,4 @@ void SpanDigest::add(std::string_view key, uint64_t checksum_of_row) {
   checksum = kv::crc64(encode_fields(key, checksum_of_row), checksum);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -12,7 +12,7 @@
 #include "kv/stored_value.h"
 #include "multiraft/client.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct LiveKey {
   std::string key;
@@ -58,4 +58,4 @@ struct SpanDigest {
   friend bool operator==(const SpanDigest&, const SpanDigest&) = default;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -7,7 +7,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/retrying_client.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 Result<bool> is_behind(storage::Storage& storage, const Record& record) {
   const uint64_t newest_ms = record.period.newest_ms;
@@ -63,4 +63,4 @@ bool has_no_agent(const Record& record) {
          (record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < record.now_ms);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -8,7 +8,7 @@
 #include "backup/storage/storage.h"
 #include "env/env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// True if the location ends before the newest restore point of `record`, which was read earlier.
 Result<bool> is_behind(storage::Storage& storage, const Record& record);
@@ -22,4 +22,4 @@ Result<bool> is_recorded_location(env::Environment& env, client::Client& client,
 /// True if no agent has the turn, or if it has not reported for a while.
 bool has_no_agent(const Record& record);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

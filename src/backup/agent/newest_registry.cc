@@ -8,7 +8,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/state_reader.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 struct RegistryCopy {
@@ -82,4 +82,4 @@ Result<std::vector<registry::RegistryView>> read_newest_registries(storage::Stor
   return read_listed_registries(location, point, accepts_older);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -7,7 +7,7 @@
 #include "backup/storage/storage.h"
 #include "registry/view.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Reads the registry that was saved last, also in an archive that is still being saved. If the
 /// cluster was rewound after `point`, that registry has forgotten what was withdrawn in between, so
@@ -18,4 +18,4 @@ Result<std::vector<registry::RegistryView>> read_newest_registries(storage::Stor
                                                                    const Point& point,
                                                                    bool accepts_older);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -9,7 +9,7 @@
 
 #include "backup/archive.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The bases and sets from which the points of the segments that stay take their groups. A group
@@ -113,7 +113,7 @@ RunId oldest_needed_segment(const Catalog& catalog, uint64_t now_ms, uint64_t ke
   if (!before_period) return {};
   for (const auto& [id, segment] : catalog.segments()) {
     if (id == before_period->segment) break;
-    // A follower that was replaced may have added later points to its segment. A time after that
+    // An agent that was replaced may have added later points to its segment. A time after that
     // of the newest point comes from a wrong clock, and must not stop retention until that date.
     const Point last = last_point(id, segment);
     const bool is_later = last.time_ms >= before_period->time_ms && last.time_ms <= newest_ms;
@@ -175,4 +175,4 @@ Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
   return storage.remove_tree(obsolete.directory);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

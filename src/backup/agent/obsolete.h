@@ -9,14 +9,14 @@
 
 #include "backup/agent/catalog.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct Obsolete {
   enum class Kind : uint8_t {
     kChain,      ///< A base or a segment. Remove it only after those before it.
     kGroups,     ///< Copies of groups that later ones have replaced.
     kInterim,    ///< A set between two regular ones. Any restore that holds a point may need it.
-    kUnfinished  ///< An archive without a MANIFEST, which a follower may still be saving.
+    kUnfinished  ///< An archive without a MANIFEST, which an agent may still be saving.
   };
 
   std::string directory;
@@ -48,4 +48,4 @@ std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept = kI
 /// If it is interrupted, what remains is not taken for a damaged backup.
 Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -10,7 +10,7 @@
 #include "base/limits.h"
 #include "env/unnamed_file.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr const char* kOverflowDirectory = "overflow";
@@ -107,4 +107,4 @@ void remove_overflow_files(storage::Storage& storage) {
   if (found && !found->directories.empty()) (void)storage.remove_tree(kOverflowDirectory);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

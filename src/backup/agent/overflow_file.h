@@ -11,7 +11,7 @@
 #include "backup/storage/storage.h"
 #include "env/env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Makes one request to the storage, and may repeat it.
 using RetryRequest = std::function<Status(absl::FunctionRef<Status()> request)>;
@@ -27,4 +27,4 @@ std::unique_ptr<env::File> create_overflow_file(env::Environment& env, storage::
 /// Removes what killed agents have left, as far as it can. Only for the agent that has the turn.
 void remove_overflow_files(storage::Storage& storage);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -16,7 +16,7 @@
 #include "env/sim/sim_file_system.h"
 #include "kv/stored_value.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 class OverflowTest : public testing::Test {
@@ -137,4 +137,4 @@ TEST_F(OverflowTest, TooManyDeletedSpans_AreRefusedBeforeTheDiskIs) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

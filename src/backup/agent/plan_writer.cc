@@ -9,7 +9,7 @@
 #include "backup/workers.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// For one request: long enough for an election, a move, or the compaction that frees space.
@@ -72,4 +72,4 @@ Status write_plan(backup::Clients& clients, const RollbackPlan& plan, const Fenc
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -7,7 +7,7 @@
 #include "backup/cluster_clock.h"
 #include "backup/progress.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Blocks. With `fence`, it sends several requests at once. If that is null, it leaves out the keys
 /// that have changed since the plan. If the plan frees space, a full disk makes it wait for some
@@ -15,4 +15,4 @@ namespace multiraft::continuous {
 Status write_plan(backup::Clients& clients, const RollbackPlan& plan, const Fence* fence,
                   const backup::ClusterClock& clock, const backup::Progress& progress);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -7,7 +7,7 @@
 
 #include "kv/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct PlannedWrite {
   std::string key{};
@@ -17,4 +17,4 @@ struct PlannedWrite {
   bool is_expiring = false;  ///< The replaced key has expired, so it may be gone by the write.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

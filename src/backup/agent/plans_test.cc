@@ -8,7 +8,7 @@
 #include "backup/agent/verify.h"
 #include "env/posix/posix_env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kDayMs = 86'400'000;
@@ -219,4 +219,4 @@ TEST_F(Plans, AFileThatVerifyHasMarked_CountsAsMissing_UntilItIsRepaired) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

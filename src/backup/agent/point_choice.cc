@@ -4,7 +4,7 @@
 
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// Another history competes if it has begun by `at_ms`, and has not ended before the chosen point.
@@ -133,4 +133,4 @@ std::string moment_text(const Catalog& catalog, const Point& point) {
   return is_unique ? time_text(point.time_ms) : compact_time(point.time_ms);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

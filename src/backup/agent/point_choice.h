@@ -10,7 +10,7 @@
 #include "backup/agent/record.h"
 #include "backup/agent/typed_moment.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// True without a moment, and for `now`.
 bool means_newest(const std::optional<Moment>& moment);
@@ -36,4 +36,4 @@ std::vector<Gap> reported_gaps(const Catalog& catalog, uint64_t oldest_ms);
 /// The text that chooses exactly this restore point again.
 std::string moment_text(const Catalog& catalog, const Point& point);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -5,7 +5,7 @@
 #include "backup/agent/test_location.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using testing::AllOf;
@@ -74,4 +74,4 @@ TEST(PointChoice, AfterTheClockWentBack_EachPointCanStillBeChosen) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -2,7 +2,7 @@
 
 #include "backup/agent/record.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The reports also return the record, but a rollback refuses writes for as long as it waits.
@@ -89,4 +89,4 @@ void PointRequests::report_if_served() {
   request_.reset();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

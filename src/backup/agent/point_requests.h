@@ -11,7 +11,7 @@
 #include "backup/agent/workplace.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Its thread watches the record. For a request, it saves the groups and users that have changed,
 /// has the stream connect again, and reports the first point of that connection.
@@ -60,4 +60,4 @@ class PointRequests {
   Routine routine_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

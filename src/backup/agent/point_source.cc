@@ -8,7 +8,7 @@
 #include "backup/agent/newest_registry.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 bool is_range_file(const backup::ArchiveFile& file) { return file.name.starts_with("range-"); }
@@ -185,4 +185,4 @@ Status PointSource::read_keys(const backup::KeySpan& span, ChangeSink sink) {
                                      "or another backup"};
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

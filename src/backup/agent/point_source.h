@@ -12,7 +12,7 @@
 #include "backup/key_span.h"
 #include "backup/source.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// It has the range files of its base, with the later changes laid over their rows while they are
 /// read. `storage` outlives it.
@@ -65,4 +65,4 @@ class PointSource final : public backup::Source {
   backup::Archive archive_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -13,7 +13,7 @@
 #include "responses/backups.h"
 #include "responses/reader.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 // The cluster refuses more.
@@ -143,7 +143,7 @@ void put_groups(boost::json::object& body, std::vector<SavedGroup> groups) {
 boost::json::object all_fields(const Report& report) {
   boost::json::object body = basic_fields(report);
   if (!report.location_id.empty()) body["location_id"] = report.location_id;
-  // A follower that sends no new field would be taken for one of 0.4.0.
+  // An agent that sends no new field would be taken for one of 0.4.0.
   if (report.follower || !report.renews_turn) body["renews_turn"] = report.renews_turn;
   put_seconds(body, "base_max_age", report.base_max_age_seconds);
   put_seconds(body, "groups_max_age", report.groups_max_age_seconds);
@@ -322,4 +322,4 @@ backup::MaybeFailure expect_backup(client::Client& client, const std::string& so
   return response && response->status == 200 ? backup::MaybeFailure() : std::move(response);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

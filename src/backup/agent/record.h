@@ -12,7 +12,7 @@
 #include "multiraft/client.h"
 #include "multiraft/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The cluster refuses a longer error, so the functions below shorten it.
 inline constexpr size_t kReportedMessageBytesMax = 1024;
@@ -43,23 +43,23 @@ struct Report {
   std::string name{};
   std::optional<std::string> location{};  ///< For people. It must not contain a secret.
   /// The random id that is stored in the location: 1 to 64 letters and digits. The record keeps the
-  /// first one, and refuses any other. Empty until the follower has read or written it.
+  /// first one, and refuses any other. Empty until the agent has read or written it.
   std::string location_id{};
 
-  // -- The turn. If the record has a follower, either `follower` or `replaces` must name it.
+  // -- The turn. If the record has an agent, either `follower` or `replaces` must name it.
   std::optional<std::string> follower{};  ///< Empty text gives up the turn.
   std::string replaces{};
   /// False leaves Record::reports as it is, so that a standby takes over.
   bool renews_turn = true;
 
-  // -- What the follower promises. 0 promises nothing.
+  // -- What the agent promises. 0 promises nothing.
   std::optional<uint64_t> max_age_seconds{};         ///< Of the newest restore point.
   std::optional<uint64_t> base_max_age_seconds{};    ///< Include the time that saving takes.
   std::optional<uint64_t> groups_max_age_seconds{};  ///< Of each group, and of the users.
   std::optional<uint64_t> keep_seconds{};
 
   // -- What the location has.
-  /// Only raises the newest point, as `backup save` does. A follower gives `period` instead.
+  /// Only raises the newest point, as `backup save` does. An agent gives `period` instead.
   uint64_t restore_point_ms = 0;
   /// Replaces the record's period, and may be empty. Health reports lost history if the period
   /// loses points that are newer than `keep_seconds`, so leave it out while it is unknown.
@@ -145,13 +145,13 @@ struct Record {
 /// `record` is nullopt if there is none of that name.
 backup::MaybeFailure read_record(client::Client& client, const std::string& name,
                                  std::optional<Record>& record);
-/// For a follower that cannot read its name from the location, and looks for its `location`.
+/// For an agent that cannot read its name from the location, and looks for its `location`.
 backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records);
 
 /// Creates the record if there is none, and sets `record` to its state afterwards. A cluster below
 /// version 6 gets only the fields that 0.4.0 knows.
 backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record);
-/// Another follower has the turn, or the cluster has too many records to add one.
+/// Another agent has the turn, or the cluster has too many records to add one.
 bool is_turn_taken(const backup::Failure& failure);
 /// The record expects another location id, until `backup forget` deletes it.
 bool is_wrong_location(const backup::Failure& failure);
@@ -160,7 +160,7 @@ bool is_wrong_epoch(const backup::Failure& failure);
 /// See Report::previous_head.
 bool is_wrong_head(const backup::Failure& failure);
 
-/// Deletes the record if it has neither a location id nor a restore point. A follower calls this
+/// Deletes the record if it has neither a location id nor a restore point. An agent calls this
 /// for the name that it has guessed, when its location turns out to have another one.
 backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name);
 
@@ -182,4 +182,4 @@ backup::MaybeFailure report_verification(client::Client& client, const std::stri
 /// the cluster's health, instead of being a notice. Below cluster version 6, it does nothing.
 backup::MaybeFailure expect_backup(client::Client& client, const std::string& source);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -9,12 +9,12 @@
 #include "backup/agent/times.h"
 #include "client/problem.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A feed has no checkpoints while nothing changes. Its `idle` events then become restore points at
 /// this interval, so an idle backup stays recent for health, and one whose stream has stalled does
-/// not. Below cluster version 6 the follower connects again instead, which brings a checkpoint, and
+/// not. Below cluster version 6 the agent connects again instead, which brings a checkpoint, and
 /// also shows when the cluster has been upgraded.
 constexpr int64_t kIdleRefreshNs = kIdleRefreshMs * env::kMillisecond;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
@@ -107,7 +107,7 @@ backup::MaybeFailure Recorder::read_feed() {
   is_interrupted_ = false;
   is_caught_up_ = false;
   if (!reader_) {
-    // A follower that wakes up after it was replaced must not take the feed from its successor.
+    // An agent that wakes up after it was replaced must not take the feed from its successor.
     if (const auto has_turn = place_.confirm_turn(); !has_turn) return has_turn.status();
     if (is_finishing_) return std::nullopt;
     backup::FeedConsumer& consumer = *this;
@@ -134,7 +134,7 @@ backup::MaybeFailure Recorder::read_feed() {
     return std::nullopt;
   }
   if (backup::has_code(end, "feed_taken_over") || backup::has_code(end, "feed_in_use")) {
-    // It may have been a follower that has come and gone, so the location may end elsewhere now.
+    // It may have been an agent that has come and gone, so the location may end elsewhere now.
     place_.options.log("another consumer has taken the feed " + place_.identity.name);
     (void)place_.clients.pause(kRecorderPauseNs);
     place_.clients.stop();
@@ -277,4 +277,4 @@ void Recorder::note_outage(const backup::Failure& failure) {
   place_.options.log(text);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

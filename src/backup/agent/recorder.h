@@ -1,5 +1,5 @@
 #pragma once
-// The stream of an active follower: from the feed into change files.
+// The stream of an active agent: from the feed into change files.
 
 #include <atomic>
 #include <cstdint>
@@ -14,7 +14,7 @@
 #include "backup/feed_reader.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Blocks; one thread, except for finish().
 class Recorder final : private backup::FeedConsumer {
@@ -75,4 +75,4 @@ class Recorder final : private backup::FeedConsumer {
   PointRequests point_requests_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 #include "backup/range_recovery.h"
 #include "backup/source.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 Result<registry::RegistryView> registry_of_base(storage::Storage& storage, const Catalog& catalog,
@@ -53,4 +53,4 @@ Result<std::optional<Point>> last_point_before_recovery(storage::Storage& storag
   return std::optional<Point>();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -7,12 +7,12 @@
 
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr int64_t kReportTimeoutMs = 3'000;
 constexpr int64_t kStandbyPollNs = 500 * env::kMillisecond;
-/// A follower counts as gone after so many of its reports are missing.
+/// An agent counts as gone after so many of its reports are missing.
 constexpr int64_t kMissedReportsMax = 3;
 /// An idle stream has a heartbeat every ten seconds.
 constexpr int64_t kSilencePatienceNs = 30 * env::kSecond;
@@ -43,7 +43,7 @@ backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
   {
     const MutexLock lock(mutex_);
     report = contents_;
-    // An earlier follower's error stays until something has worked.
+    // An earlier agent's error stays until something has worked.
     if (has_written_) report.error = "";
     if (!errors_.empty()) report.error = errors_.begin()->second;
     // Below cluster version 6, a point from the future could never be taken back.
@@ -100,7 +100,7 @@ backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<vo
     thread_->run_and_wait([&] {
       if (may_take) failure = try_to_acquire(record);
       is_active = is_active_;
-      // The other follower cannot report during an outage either.
+      // The other agent cannot report during an outage either.
       if (failure) other_seen_at_ = clock_.now();
       if (!is_active) return;
       is_vacant_ = false;
@@ -128,7 +128,7 @@ bool Reporter::is_free(const Record& record) {
   if (is_standing_by_) {
     const env::MonotonicTime now = clock_.now();
     const int64_t patience_ns = kMissedReportsMax * interval_ns_;
-    // Clocks are trusted only once, so that wrong ones cannot make two followers take turns.
+    // Clocks are trusted only once, so that wrong ones cannot make two agents take turns.
     const bool has_long_ended = other_follower_.empty() && has_been_silent(record, clock_);
     if (follower != other_follower_ && !has_long_ended) {
       options_.log("standing by for agent " + follower + " of " + record.location +
@@ -147,7 +147,7 @@ backup::MaybeFailure Reporter::try_to_acquire(const std::optional<Record>& recor
   backup::MaybeFailure failure = send(id_, record ? record->follower : "");
   is_active_ = !failure;
   if (!failure || !is_turn_taken(*failure)) return failure;
-  // Either another follower was faster, or the cluster has too many records to add this one.
+  // Either another agent was faster, or the cluster has too many records to add this one.
   const bool is_race = record || !std::exchange(was_refused_, true);
   return is_race ? std::nullopt : failure;
 }
@@ -272,7 +272,7 @@ uint64_t Reporter::last_time_ms() const {
 void Reporter::release() {
   thread_->run_and_wait([this] {
     thread_->cancel(timer_);
-    // If this fails, the next follower only waits a little longer.
+    // If this fails, the next agent only waits a little longer.
     if (std::exchange(is_active_, false)) (void)send("", id_);
     const MutexLock lock(mutex_);
     contents_ = {};
@@ -296,7 +296,7 @@ bool Reporter::note_result(Duty duty, const Status& result) {
   return std::exchange(errors_[duty], result.message()) != result.message();
 }
 
-/// Followers that are all too slow would otherwise interrupt each other forever.
+/// Agents that are all too slow would otherwise interrupt each other forever.
 void Reporter::restart_patience() {
   const int doublings = std::clamp(turns_without_write_ - 1, 0, kPatienceDoublingsMax);
   vacates_at_ = clock_.now() + (kSilencePatienceNs << doublings);
@@ -331,4 +331,4 @@ Record Reporter::record() const {
   return record_;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

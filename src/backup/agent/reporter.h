@@ -1,6 +1,6 @@
 #pragma once
-// A follower's access to the cluster's record of its backup. The record tells health what can be
-// restored, and lets only one follower at a time work on a location.
+// An agent's access to the cluster's record of its backup. The record tells health what can be
+// restored, and lets only one agent at a time work on a location.
 
 #include <absl/functional/function_ref.h>
 
@@ -19,9 +19,9 @@
 #include "backup/failure.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
-/// The parts of a follower that fail independently. The record gets the error of the first one.
+/// The parts of an agent that fail independently. The record gets the error of the first one.
 enum class Duty : uint8_t {
   kStream,
   kBase,
@@ -36,7 +36,7 @@ enum class Duty : uint8_t {
 
 /// Reports regularly from its own thread. Its methods may be called on any thread.
 ///
-/// A follower that makes no progress leaves its turn vacant, and takes it back with its next
+/// An agent that makes no progress leaves its turn vacant, and takes it back with its next
 /// progress unless a standby has been faster.
 class Reporter {
  public:
@@ -50,11 +50,11 @@ class Reporter {
 
   // -- These block.
 
-  /// Makes the backup and its error known without the turn. Has no effect while another follower
+  /// Makes the backup and its error known without the turn. Has no effect while another agent
   /// has the turn.
   void announce(const std::string& name);
-  /// Waits until no other follower has the turn. `on_lost` is called at most once, on another
-  /// thread, when another follower has taken over, or the cluster has left the turn's history;
+  /// Waits until no other agent has the turn. `on_lost` is called at most once, on another
+  /// thread, when another agent has taken over, or the cluster has left the turn's history;
   /// never after release().
   backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost,
                                Inspect inspect);
@@ -64,9 +64,9 @@ class Reporter {
   /// Adds a point to the head, which has to succeed before its file is written. Returns the head
   /// before that. kCancelled if the turn has ended, or has announced a later segment.
   Result<Head> announce_point(const Point& point);
-  /// Reports now, and fails unless this follower is still the active one.
+  /// Reports now, and fails unless this agent is still the active one.
   Status confirm();
-  /// Lets the next follower begin at once.
+  /// Lets the next agent begin at once.
   void release();
 
   // -- These do not block.
@@ -85,7 +85,7 @@ class Reporter {
   Head head() const;
   /// Rises whenever the reports have not reached the cluster for a while.
   uint64_t interruptions() const;
-  /// True if another follower had the turn when acquire() last saw the record.
+  /// True if another agent had the turn when acquire() last saw the record.
   bool is_standing_by() const { return is_standing_by_; }
   /// As of the last report that has succeeded.
   Record record() const;
@@ -93,9 +93,9 @@ class Reporter {
   uint64_t last_time_ms() const;
 
  private:
-  /// False while another follower has the turn of `record`, and keeps reporting.
+  /// False while another agent has the turn of `record`, and keeps reporting.
   bool is_free(const Record& record);
-  /// Nothing if it has become the active follower, or has to keep waiting.
+  /// Nothing if it has become the active agent, or has to keep waiting.
   backup::MaybeFailure try_to_acquire(const std::optional<Record>& record);
   /// Without `follower`, the report leaves the turn as it is.
   backup::MaybeFailure send(std::optional<std::string> follower, const std::string& replaces);
@@ -136,4 +136,4 @@ class Reporter {
   const std::unique_ptr<env::Executor> thread_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

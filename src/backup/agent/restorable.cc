@@ -5,7 +5,7 @@
 #include <optional>
 #include <set>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 namespace {
 
@@ -113,4 +113,4 @@ Result<bool> Sampler::has_changed(storage::Storage& storage, const Point& tip) {
   return !std::ranges::includes(segments->directories, older_segments_);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

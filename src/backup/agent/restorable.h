@@ -1,5 +1,5 @@
 #pragma once
-// What a follower may claim about its location, and a cheap test of whether that still holds.
+// What an agent may claim about its location, and a cheap test of whether that still holds.
 
 #include <cstdint>
 #include <string>
@@ -8,7 +8,7 @@
 
 #include "backup/agent/catalog.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The last restore points that no damage divides, in their order.
 std::vector<Point> intact_points(const Catalog& catalog);
@@ -37,4 +37,4 @@ class Sampler {
   size_t suspects_ = 0;  ///< In the segment of the tip.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

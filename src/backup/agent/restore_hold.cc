@@ -5,7 +5,7 @@
 #include "backup/agent/retention.h"
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr int64_t kHoldRenewalNs = 3'600 * env::kSecond;
@@ -85,4 +85,4 @@ void RestoreHold::schedule_renewal() {
   });
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

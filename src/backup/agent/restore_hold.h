@@ -9,7 +9,7 @@
 #include "backup/progress.h"
 #include "env/env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// A file in the location, so it needs no cluster. Its own thread renews it; after a crash it lasts
 /// for kHoldMs. If the file cannot be written, as with read-only credentials, the constructor logs
@@ -44,4 +44,4 @@ class RestoreHold {
   const std::unique_ptr<env::Executor> thread_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -9,14 +9,14 @@
 
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kDefaultKeepMs = 7 * kDayMs;
 constexpr int64_t kRoundNsMax = 3'600 * env::kSecond;
 constexpr int64_t kFirstRoundNs = 60 * env::kSecond;
 
-/// The time between two points, or 0 if it is so long that no follower may have run.
+/// The time between two points, or 0 if it is so long that no agent may have run.
 uint64_t short_pause_ms(const Segment& segment, uint64_t from_ms, uint64_t until_ms) {
   constexpr uint64_t kPauseMsMax = 35'000;
   const uint64_t every_ms = segment.start ? segment.start->every_ms : 0;
@@ -37,7 +37,7 @@ uint64_t start_of_run_ms(const Catalog& catalog, uint64_t run_ms) {
   return 0;
 }
 
-/// For a location without recorded ages, such as one of 0.4.0. Followers have run at least during
+/// For a location without recorded ages, such as one of 0.4.0. Agents have run at least during
 /// the short pauses between restore points. A jump of a clock looks like an outage, and does not
 /// count. The margin covers jumps that are too small to be seen.
 Ages estimate_ages(const Catalog& catalog) {
@@ -81,7 +81,7 @@ Retention::Retention(env::Environment& env, storage::Storage& storage, Options o
       began_(env.clock().now()),
       ages_saved_at_(began_) {}
 
-/// The first rounds follow each other quickly, so that a follower that is often restarted still
+/// The first rounds follow each other quickly, so that an agent that is often restarted still
 /// passes on most of its running time.
 int64_t Retention::interval_ns() const {
   const int64_t usual_ns =
@@ -115,13 +115,13 @@ void Retention::save_ages() {
   const Result<RetentionFiles> files = RetentionFiles::list(storage_);
   // Each round records the period, so without it the volume is missing.
   if (files && files->keeps.empty()) return;
-  // Another follower may have measured more than this one knows.
+  // Another agent may have measured more than this one knows.
   if (files && !files->ages.empty() && files->ages.back() != known_ages_) return;
   const Status saved = files ? write_ages(*files) : files.status();
   if (!saved) options_.log("warning: cannot record the state of retention: " + saved.message());
 }
 
-/// A follower that is killed loses its time since the last round. Outages and jumps of a clock also
+/// An agent that is killed loses its time since the last round. Outages and jumps of a clock also
 /// lengthen the history, but they are no fault of retention, and leave no run of points.
 Status Retention::check_backlog(const Catalog& catalog, uint64_t now_ms) {
   const uint64_t keep_ms = keep_ms_;
@@ -173,7 +173,7 @@ Status Retention::update_ages(const Catalog& catalog, const RetentionFiles& file
   }
   is_first_round_ = false;
   // Each age is a lower bound, so the larger one is right. Ages are never added to each other,
-  // because two followers may have measured the same time.
+  // because two agents may have measured the same time.
   const env::MonotonicTime now = env_.clock().now();
   std::map<std::string, env::MonotonicTime> written_by;
   for (std::string& path : aging_paths(catalog, files)) {
@@ -289,4 +289,4 @@ Status Retention::warn_once(bool& is_noted, const std::string& subject,
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -15,12 +15,12 @@
 #include "backup/progress.h"
 #include "env/env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// How long a point outlasts the period. A restore that cannot hold its point has this much time.
 uint64_t grace_ms(uint64_t keep_ms);
 
-/// A point is removed only when its time is before the period, no restore holds it, and followers
+/// A point is removed only when its time is before the period, no restore holds it, and agents
 /// have run for the period and its grace since a later point existed. They measure that on their
 /// monotonic clocks, and pass the sum on through the location, so neither a wrong date nor a
 /// restart makes a point older. One thread at a time; blocks only in the storage and in
@@ -30,7 +30,7 @@ class Retention {
   struct Options {
     /// Lengthens the recorded period, but never shortens it. 0: as recorded, or else seven days.
     uint64_t keep_ms = 0;
-    /// Called before each removal. Fails unless this follower is still the active one.
+    /// Called before each removal. Fails unless this agent is still the active one.
     std::function<Status()> confirm_turn;
     backup::Progress log;
   };
@@ -46,7 +46,7 @@ class Retention {
   /// The period ends at the newest point, or at `now_ms` if that is earlier.
   Status apply(const Catalog& catalog, const std::set<std::string>& busy = {},
                uint64_t now_ms = UINT64_MAX);
-  /// For a follower that is ending: passes on the time since the last round. Logs a failure.
+  /// For an agent that is ending: passes on the time since the last round. Logs a failure.
   void save_ages();
   /// The period in force, once apply() has been called. Any thread.
   uint64_t keep_ms() const { return keep_ms_; }
@@ -55,7 +55,7 @@ class Retention {
 
  private:
   void choose_period(uint64_t recorded_ms);
-  /// Takes over what earlier followers have measured, and begins to count for new files.
+  /// Takes over what earlier agents have measured, and begins to count for new files.
   Status update_ages(const Catalog& catalog, const RetentionFiles& files);
   uint64_t age_ms(const std::string& path) const;
   bool is_old_enough(const Point& point) const;
@@ -87,4 +87,4 @@ class Retention {
   bool is_write_failure_noted_ = false;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

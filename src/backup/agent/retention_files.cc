@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr std::string_view kAgesMagic = "MRMTAGES";
@@ -169,4 +169,4 @@ std::string keep_text(uint64_t keep_ms) {
   return absl::StrCat(keep_ms, "ms");
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

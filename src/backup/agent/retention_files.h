@@ -12,11 +12,11 @@
 #include "backup/agent/catalog.h"
 #include "backup/storage/storage.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 inline const std::string kRetentionDirectory = "retention";
 inline constexpr uint64_t kDayMs = 86'400'000;
-/// A hold that is not renewed ends after followers have run for this long.
+/// A hold that is not renewed ends after agents have run for this long.
 inline constexpr uint64_t kHoldMs = 3 * kDayMs;
 inline constexpr size_t kAgesMax = 20'000;
 
@@ -85,4 +85,4 @@ Status check_no_new_hold(storage::Storage& storage, const RunId& oldest_segment,
 /// A duration as --keep takes it, such as "7d" or "90m".
 std::string keep_text(uint64_t keep_ms);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

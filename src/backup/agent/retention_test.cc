@@ -1,4 +1,4 @@
-// Retention, holds and expiry, with a follower whose hours are simulated.
+// Retention, holds and expiry, with an agent whose hours are simulated.
 
 #include "backup/agent/retention.h"
 
@@ -12,7 +12,7 @@
 #include "backup/agent/times.h"
 #include "env/sim/sim_environment.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using Call = storage::MemoryStorage::Call;
@@ -54,7 +54,7 @@ class RetentionTest : public testing::Test {
     }
   }
 
-  /// Each follower lives for 20 seconds, which is too short for a second round.
+  /// Each agent lives for 20 seconds, which is too short for a second round.
   void run_briefly(int followers, uint64_t keep_ms, bool is_killed) {
     for (int i = 1; i <= followers; ++i) {
       restart(keep_ms);
@@ -127,7 +127,7 @@ TEST_F(RetentionTest, KeepsThePeriodAndItsGrace_AndLittleMore_AlsoAcrossRestarts
   EXPECT_EQ(logged("warning"), 0);
 }
 
-TEST_F(RetentionTest, FollowersThatEndBeforeTheirSecondRound_PassOnTheirTime) {
+TEST_F(RetentionTest, AgentsThatEndBeforeTheirSecondRound_PassOnTheirTime) {
   constexpr uint64_t kKeepMs = 240'000;
   run_briefly(60, kKeepMs, /*is_killed=*/false);
   EXPECT_GE(label_ms() - oldest_ms(), kKeepMs + grace_ms(kKeepMs));
@@ -135,7 +135,7 @@ TEST_F(RetentionTest, FollowersThatEndBeforeTheirSecondRound_PassOnTheirTime) {
   EXPECT_EQ(logged("warning"), 0);
 }
 
-TEST_F(RetentionTest, FollowersThatKeepBeingKilled_ReportTheBacklog_UnlikeAfterAnOutage) {
+TEST_F(RetentionTest, AgentsThatKeepBeingKilled_ReportTheBacklog_UnlikeAfterAnOutage) {
   constexpr uint64_t kKeepMs = 240'000;
   run_briefly(6, kKeepMs, /*is_killed=*/true);
   env_.advance(86'400 * env::kSecond);
@@ -161,7 +161,7 @@ TEST_F(RetentionTest, AllClocksJumpAhead_NothingGoesBeforeItsTime) {
   EXPECT_GT(oldest_ms(), first_ms);
 }
 
-TEST_F(RetentionTest, TwoFollowersAtOnce_DoNotCountTheTimeTwice) {
+TEST_F(RetentionTest, TwoAgentsAtOnce_DoNotCountTheTimeTwice) {
   restart();
   Retention other(env_, storage_, {kPeriodMs, [] { return Status::ok(); }, logger()});
   for (int i = 0; i < 35; ++i) {
@@ -426,4 +426,4 @@ TEST(RetentionFiles, HaveTheirGoldenNamesAndBytes) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

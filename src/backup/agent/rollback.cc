@@ -12,7 +12,7 @@
 #include "backup/relation.h"
 #include "base/assert.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// For a request that is no write of keys. Clients may be waiting behind the fence meanwhile.
@@ -416,4 +416,4 @@ std::string Rollback::abandon() {
   return left;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -23,7 +23,7 @@
 #include "backup/retrying_client.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Where the keys are that the span had before a rollback.
 struct Undo {
@@ -147,4 +147,4 @@ class Rollback {
   std::string unused_copy_ MR_GUARDED_BY(mutex_);
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

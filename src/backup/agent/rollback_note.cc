@@ -6,7 +6,7 @@
 #include "kv/snapshot_format.h"
 #include "registry/fence.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// Two commands of this size fit into a note, with the sentences around them.
@@ -52,4 +52,4 @@ bool note_admits(std::string_view note, uint64_t id) {
   return note.find(tag_of_rollback(id)) != std::string_view::npos;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

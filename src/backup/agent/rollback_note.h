@@ -10,7 +10,7 @@
 #include "backup/agent/rollback_plan.h"
 #include "multiraft/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Equal for rollbacks with the same result, however their commands name the location and the time.
 uint64_t rollback_id(ClusterId saved_cluster, uint64_t saved_ms, const RollbackScope& scope);
@@ -27,4 +27,4 @@ std::string note_during_writes(const NotedRollback& rollback,
 
 bool note_admits(std::string_view note, uint64_t id);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

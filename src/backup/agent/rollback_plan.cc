@@ -5,7 +5,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// A larger span is read from the backup again, so that it need not fit into TMPDIR.
@@ -155,4 +155,4 @@ Result<std::vector<PlannedWrite>> RollbackPlan::Cursor::next_batch(size_t writes
   return batch;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

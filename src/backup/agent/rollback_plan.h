@@ -19,7 +19,7 @@
 #include "backup/key_span.h"
 #include "backup/progress.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Which keys a rollback reads and writes. With the backup, it determines the result.
 struct RollbackScope {
@@ -114,4 +114,4 @@ class RollbackPlan {
   bool frees_space_ = false;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -16,7 +16,7 @@
 #include "env/posix/posix_env.h"
 #include "registry/fence.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 env::Environment& rollback_env() {
@@ -201,4 +201,4 @@ TEST(RollbackNote, LongCommands_NeverExceedTheLimit) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -1,5 +1,5 @@
 #pragma once
-// A thread that repeats one piece of a follower's work.
+// A thread that repeats one piece of an agent's work.
 
 #include <functional>
 #include <memory>
@@ -8,7 +8,7 @@
 
 #include "env/env.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// `step` may block, and returns when it wants to run again. It first runs at wake().
 class Routine {
@@ -37,4 +37,4 @@ class Routine {
   const std::unique_ptr<env::Executor> thread_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

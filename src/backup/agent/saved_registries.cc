@@ -5,7 +5,7 @@
 #include "backup/source.h"
 #include "registry/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 RegistrySummary::RegistrySummary(const registry::RegistryView& view)
     : access_digest(registry::access_digest(view)) {
@@ -43,4 +43,4 @@ void SavedRegistries::keep_only(const std::set<std::string>& directories) {
   std::erase_if(known_, [&](const auto& entry) { return !directories.contains(entry.first); });
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

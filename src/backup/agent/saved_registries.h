@@ -12,7 +12,7 @@
 #include "base/mutex.h"
 #include "registry/view.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct RegistrySummary {
   explicit RegistrySummary(const registry::RegistryView& view);
@@ -39,4 +39,4 @@ class SavedRegistries {
   std::map<std::string, std::shared_ptr<const RegistrySummary>> known_ MR_GUARDED_BY(mutex_);
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The times of two nodes may differ by this much without a new pass.
@@ -99,4 +99,4 @@ void ScrubPlanner::end_pass(uint64_t now_ms) {
   progress_.complete.began_ms = std::min(progress_.complete.began_ms, now_ms);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

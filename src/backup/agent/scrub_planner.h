@@ -10,7 +10,7 @@
 #include "base/backoff.h"
 #include "env/clock.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Each file counts as this many bytes more, so that the rate also limits the requests.
 inline constexpr uint64_t kScrubbedFileBytes = uint64_t{64} << 10;
@@ -58,4 +58,4 @@ class ScrubPlanner {
   env::MonotonicTime store_at_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

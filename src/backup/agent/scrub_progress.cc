@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr std::string_view kScrubMagic = "MRMTSCRB";
@@ -80,4 +80,4 @@ Status write_scrub_progress(storage::Storage& storage, const ScrubProgress& prog
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

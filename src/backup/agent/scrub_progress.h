@@ -9,7 +9,7 @@
 #include "backup/agent/layout.h"
 #include "backup/storage/storage.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 inline const std::string kVerificationDirectory = "verification";
 
@@ -42,4 +42,4 @@ Result<ScrubProgress> read_scrub_progress(storage::Storage& storage,
 Status write_scrub_progress(storage::Storage& storage, const ScrubProgress& progress,
                             uint32_t nonce);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "env/sim/sim_environment.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr uint64_t kScrubDayMs = 86'400'000;
@@ -183,4 +183,4 @@ TEST_F(VerifyInSteps, AnOutage_IsNoFinding) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

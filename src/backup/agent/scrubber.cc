@@ -9,7 +9,7 @@
 #include "backup/agent/damage.h"
 #include "backup/failure.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// Further damaged files are still marked and reported, but later reports rely on their marks.
@@ -191,4 +191,4 @@ void Scrubber::report_progress() {
   place_.reporter.update([this](Report& report) { planner_.describe(report); });
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -13,7 +13,7 @@
 #include "backup/agent/workplace.h"
 #include "base/backoff.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Reads all files in passes on its own thread, as a ScrubPlanner allows it, and marks and reports
 /// damage as `backup verify` does. The next agent continues an unfinished pass. Below cluster
@@ -51,4 +51,4 @@ class Scrubber {
   Routine thread_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

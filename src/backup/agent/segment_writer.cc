@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "kv/stored_value.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr size_t kCheckpointBufferBytes = 8 * limits::kMiB;
@@ -180,4 +180,4 @@ Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t tim
   return Status::ok();
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -14,7 +14,7 @@
 #include "backup/storage/storage.h"
 #include "env/external_sorter.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Blocks; one thread at a time. A write may be repeated unless has_lost_changes().
 class SegmentWriter {
@@ -83,4 +83,4 @@ class SegmentWriter {
   bool has_lost_changes_ = false;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "env/unnamed_file.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr size_t kRecordBlockBytes = 256 * limits::kKiB;
@@ -73,4 +73,4 @@ Result<std::optional<SortedRecords::Record>> SortedRecords::Cursor::peek() {
   return std::optional(record);
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

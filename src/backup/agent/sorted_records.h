@@ -12,7 +12,7 @@
 #include "env/env.h"
 #include "multiraft/status.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// The last block stays in memory, so a few records need no file. After the last add(), several
 /// cursors may read it at once.
@@ -64,4 +64,4 @@ class SortedRecords {
   uint64_t file_bytes_ = 0;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -19,7 +19,7 @@
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Keys with their rows. In changes, an empty row is a deletion.
 using Rows = std::map<std::string, std::string>;
@@ -82,7 +82,7 @@ class TestLocation {
     return point;
   }
 
-  /// Passes the changes through a follower's writer.
+  /// Passes the changes through an agent's writer.
   Point record(env::Environment& env, const Point& previous, uint64_t time_ms,
                std::span<const backup::KeyChange> changes) {
     const Point point{previous.segment, previous.number + 1, time_ms};
@@ -161,4 +161,4 @@ class TestLocation {
   std::map<std::string, std::string> positions_;  ///< By the path of a point.
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr int64_t kYear10000Ms = 253'402'300'800'000;
@@ -70,4 +70,4 @@ std::optional<uint64_t> parse_compact_time(std::string_view text) {
   return time_ms && compact_time(*time_ms) == text ? time_ms : std::nullopt;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

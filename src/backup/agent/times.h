@@ -9,7 +9,7 @@
 #include "env/clock.h"
 #include "multiraft/status.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 uint64_t wall_ms(env::Clock& clock);
 
@@ -25,4 +25,4 @@ std::string rough_duration(uint64_t duration_ms);
 std::string compact_time(uint64_t time_ms);
 std::optional<uint64_t> parse_compact_time(std::string_view text);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -19,7 +19,7 @@
 #include "backup/agent/times.h"
 #include "base/typed_duration.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -225,4 +225,4 @@ Result<Moment> typed_moment(std::string_view text, const absl::TimeZone& local_z
                 "replace it with an offset such as +02:00");
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

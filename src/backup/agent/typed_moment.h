@@ -8,7 +8,7 @@
 
 #include "multiraft/status.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct Moment {
   enum class Form : uint8_t {
@@ -29,4 +29,4 @@ struct Moment {
 /// it is accepted only if `local_zone` has it at that time. The error is kInvalidArgument.
 Result<Moment> typed_moment(std::string_view text, const absl::TimeZone& local_zone);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

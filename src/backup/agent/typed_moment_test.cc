@@ -6,7 +6,7 @@
 
 #include "backup/agent/times.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 /// The time that the text means at noon on 31 January 2031, or the error.
@@ -108,4 +108,4 @@ TEST(TypedMoment, Abbreviation_IsAcceptedOnlyForTheLocalZone) {
 }
 
 }  // namespace
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

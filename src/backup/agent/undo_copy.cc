@@ -9,7 +9,7 @@
 #include "base/range_groups.h"
 #include "kv/snapshot_format.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 Result<uint64_t> save_undo_copy(storage::Storage& storage, const UndoCopy& copy, LiveKeys& keys) {
   const Result<storage::Listing> earlier = storage.list(kUndoDirectory);
@@ -66,4 +66,4 @@ Result<uint64_t> save_undo_copy(storage::Storage& storage, const UndoCopy& copy,
   return checker.summary().keys;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -10,7 +10,7 @@
 #include "backup/storage/storage.h"
 #include "multiraft/types.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 inline const std::string kUndoDirectory = "undo";
 /// Nothing removes a copy automatically.
@@ -27,4 +27,4 @@ struct UndoCopy {
 /// Blocks. Saves the remaining `keys`, which are those of the span, and returns their number.
 Result<uint64_t> save_undo_copy(storage::Storage& storage, const UndoCopy& copy, LiveKeys& keys);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

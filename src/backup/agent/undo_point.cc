@@ -7,7 +7,7 @@
 #include "backup/agent/point_source.h"
 #include "base/field_codec.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr int64_t kUndoPointPollNs = 200 * env::kMillisecond;
@@ -101,4 +101,4 @@ Result<bool> UndoPointFinder::wait_for(const SpanDigest& state, uint64_t now_ms,
   }
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -12,7 +12,7 @@
 #include "backup/clients.h"
 #include "backup/key_span.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// It keeps a checksum of each key in a temporary file. Blocks; one thread.
 class UndoPointFinder {
@@ -50,4 +50,4 @@ class UndoPointFinder {
   SpanDigest digest_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -8,7 +8,7 @@
 #include "backup/source_check.h"
 #include "backup/workers.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
 constexpr size_t kFilesVerifiedAtOnce = 8;
@@ -208,7 +208,7 @@ Result<std::vector<Status>> settle_findings(env::Environment& env, storage::Stor
   const auto identity = read_identity(storage);
   if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
   const bool has_identity = identity && *identity;
-  // The follower's retention may have removed a directory since the files were read, or may be
+  // The agent's retention may have removed a directory since the files were read, or may be
   // removing one while they are listed.
   Result<Catalog> now = Catalog::load(storage, {}, &env);
   if (now && !now->problems().empty()) now = Catalog::load(storage, {}, &env);
@@ -257,4 +257,4 @@ bool needs_new_base(storage::Storage& storage, const Catalog& catalog,
   });
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -12,10 +12,10 @@
 #include "backup/agent/catalog.h"
 #include "backup/progress.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// Returns all that is damaged or missing. Fails if the storage does. If it may write to the
-/// location, it marks the damaged files, so that catalogs and the follower know of them.
+/// location, it marks the damaged files, so that catalogs and the agent know of them.
 Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& storage,
                                    const Catalog& catalog, const backup::Progress& progress);
 /// True if one of the `problems` that verify() has found in `catalog` concerns the newest point.
@@ -43,4 +43,4 @@ Result<std::optional<Finding>> verify_directory(storage::Storage& storage, const
 Result<std::vector<Status>> settle_findings(env::Environment& env, storage::Storage& storage,
                                             const std::vector<Finding>& findings);
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

@@ -6,7 +6,7 @@
 #include "backup/agent/catalog.h"
 #include "base/backoff.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 Workplace::Workplace(backup::Clients& own_clients, storage::Storage& location,
                      Reporter& own_reporter, const FollowOptions& own_options,
@@ -138,4 +138,4 @@ std::set<std::string> Workplace::recently_saved() const {
   return recent_;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

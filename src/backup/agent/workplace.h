@@ -1,5 +1,5 @@
 #pragma once
-// What the threads of an active follower share: its location, and the cluster.
+// What the threads of an active agent share: its location, and the cluster.
 
 #include <absl/functional/function_ref.h>
 
@@ -18,7 +18,7 @@
 #include "backup/storage/storage.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 /// One for each turn, which ends when its clients are stopped. Any thread may use it.
 class Workplace {
@@ -41,12 +41,12 @@ class Workplace {
   /// Tells the cluster that the file of this point is about to be written, and waits until it
   /// knows. Returns the lineage for a START file. Fails if the file must not be written.
   Result<std::optional<Lineage>> announce(const Point& point);
-  /// For a new directory. It is after all others, also those of another follower.
+  /// For a new directory. It is after all others, also those of another agent.
   Result<RunId> next_id(uint64_t time_ms);
   /// Repeats `step` through any failure of the storage, and reports it. Fails when the turn ends,
   /// or if a newer version has written to the location.
   Status persist(absl::FunctionRef<Status()> step);
-  /// Waits for the cluster, and fails unless this follower is still the active one. Returns the
+  /// Waits for the cluster, and fails unless this agent is still the active one. Returns the
   /// cluster's time.
   Result<uint64_t> confirm_turn();
 
@@ -82,4 +82,4 @@ class Workplace {
   std::set<std::string> recent_ MR_GUARDED_BY(mutex_);
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

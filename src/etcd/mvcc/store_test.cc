@@ -398,8 +398,8 @@ TEST(Commands, OnlyRenewals_AreRecognisedAsSuch) {
   EXPECT_FALSE(is_renewal(put("key", std::string(renewal.view())).view()));
 }
 
-TEST(StoreRows, NeverReachTheChangeFeed) {
-  struct Feed final : kv::ChangeFeed {
+TEST(StoreRows, NeverReachTheChangeObserver) {
+  struct Feed final : kv::ChangeObserver {
     bool wants(GroupId) override { return true; }
     void committed(GroupId, kv::Revision, kv::Revision, std::span<const kv::Change> all) override {
       changes += all.size();

@@ -109,7 +109,7 @@ class FaultyRanges {
     Router router;
   };
 
-  FaultyRanges(kv::testing::EngineKind kind, uint64_t seed, kv::ChangeFeed& feed)
+  FaultyRanges(kv::testing::EngineKind kind, uint64_t seed, kv::ChangeObserver& feed)
       : ranges(kind, {&feed, nullptr, &swept.tables()}), random(seed) {
     executor->post([this] { leader.router.start_sweeper([] {}); });
   }

@@ -16,7 +16,7 @@
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/watch/watches.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::keyspace {
 
@@ -131,7 +131,7 @@ class WatchedCluster {
     const uint64_t id_;
 
    public:
-    service::WatchFeed feed;
+    service::WatchDispatcher feed;
     const std::shared_ptr<MemoryBudget> budget = std::make_shared<MemoryBudget>(64 * limits::kMiB);
     const std::shared_ptr<admission::Accounts> accounts =
         std::make_shared<admission::Accounts>(std::make_shared<admission::Tenants>(), budget);

@@ -23,7 +23,7 @@ constexpr int kBalance = 1'000;
 const std::vector<std::string> kAccounts = {"a", "b", "c", "d", "e"};
 
 /// A value is a balance and the number of the transfer that has written it.
-class Bank : kv::ChangeFeed {
+class Bank : kv::ChangeObserver {
  public:
   Bank(EngineKind kind, uint64_t seed) : world(kind, seed, *this) {
     for (const std::string& key : kAccounts) {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 
 namespace multiraft::keyspace {
 

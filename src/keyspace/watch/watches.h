@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "keyspace/router.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/pins/history_reads.h"
 
 namespace multiraft::keyspace {

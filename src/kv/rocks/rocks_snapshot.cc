@@ -176,7 +176,7 @@ Status RocksWriter::finish() {
   engine.expiry().doubt(position);
   engine.schedule().forget(state_->group);
   if (expires_) engine.schedule().expect(state_->group, WallTime(1));
-  if (ChangeFeed* feed = engine.listeners().changes) {
+  if (ChangeObserver* feed = engine.listeners().changes) {
     feed->replaced(state_->group, position.position.revision());
   }
   const bool is_store = position.position.descriptor.kind == RangeDescriptor::Kind::kStore;

@@ -116,7 +116,7 @@ class RocksStateMachine final : public KvStateMachine {
 
 /// The batch contains nothing of this state yet.
 void RocksStateMachine::begin_pending(const RocksBatch& batch) {
-  ChangeFeed* feed = engine_.listeners().changes;
+  ChangeObserver* feed = engine_.listeners().changes;
   state_->watched = feed != nullptr && feed->wants(state_->group);
   state_->first_pending_row = batch.rows.size();
   state_->expires_first = {};
@@ -275,7 +275,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
                       offspring_descriptor(descriptor_, split, command.index)};
     const bool cuts = divide_extents(split.key, layout_, child);
     if (cuts && newborn) engine_.shared_tablets().join(child.tablet);
-    if (ChangeFeed* feed = engine_.listeners().changes; feed && feed->wants(state_->group)) {
+    if (ChangeObserver* feed = engine_.listeners().changes; feed && feed->wants(state_->group)) {
       feed->divided(state_->group, layout_.position.revision(), split.child.group,
                     child.position.descriptor);
     }

@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 
 namespace multiraft::kv::testing {
 
-class ChangeMirror final : public ChangeFeed {
+class ChangeMirror final : public ChangeObserver {
  public:
   struct Group {
     Revision through;

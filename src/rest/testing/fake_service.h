@@ -18,7 +18,7 @@
 #include "rest/testing/fake_administration.h"
 #include "rest/testing/test_links.h"
 #include "service/service.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::rest {
 
@@ -117,7 +117,7 @@ class FakeCluster {
 
   Mutex mutex_;
   Condition changed_;
-  service::WatchFeed feed_;
+  service::WatchDispatcher feed_;
   const std::unique_ptr<kv::KvEngine> engine_ = kv::make_memory_engine({&feed_, nullptr});
   std::map<GroupId, std::unique_ptr<kv::KvStateMachine>> states_ MR_GUARDED_BY(mutex_);
   std::set<uint64_t> here_ MR_GUARDED_BY(mutex_);

@@ -12,7 +12,7 @@
 #include "base/span_index.h"
 #include "env/executor.h"
 #include "service/watch/change_history.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 

@@ -62,7 +62,7 @@ class AudienceTest : public ::testing::Test {
 
   env::SimEnvironment env_;
   std::unique_ptr<env::Executor> executor_ = env_.start_executor("clients");
-  WatchFeed feed_{{.changes_per_group = 100}};
+  WatchDispatcher feed_{{.changes_per_group = 100}};
   uint64_t applied_ = 0;
   int version_ = 0;
   std::list<Client> clients_;

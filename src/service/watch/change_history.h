@@ -13,7 +13,7 @@
 
 #include "base/limits.h"
 #include "base/mutex.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/types.h"
 
 namespace multiraft::service {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 

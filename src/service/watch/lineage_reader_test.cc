@@ -99,7 +99,7 @@ class LineageTest : public ::testing::Test {
   static constexpr uint64_t kFirstRevision = 100;
   env::SimEnvironment env_;
   const std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
-  WatchFeed feed_;
+  WatchDispatcher feed_;
   uint64_t last_id_ = kFirstRangeGroup.value;
   std::map<std::string, Range> ranges_{{"", {kFirstRangeGroup, kFirstRevision}}};
   Revisions written_;

@@ -11,7 +11,7 @@
 #include "base/task.h"
 #include "env/clock.h"
 #include "env/executor.h"
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 
@@ -30,7 +30,7 @@ struct WatchRequest {
   bool confirm = false;  ///< Each batch of changes comes with a sign of life.
   /// If a split or a merge after `from` has brought some of the keys to the group, the watch
   /// delivers their changes up to that revision, reports it as its progress, and ends.
-  WatchFeed::Lineage lineage = {};
+  WatchDispatcher::Lineage lineage = {};
   /// A slow reader keeps the watch for as long as the history has its next change.
   bool patient = false;
 

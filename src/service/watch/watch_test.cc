@@ -57,7 +57,7 @@ class WatchTest : public ::testing::Test {
 
   env::SimEnvironment env_;
   std::unique_ptr<env::Executor> executor_ = env_.start_executor("clients");
-  WatchFeed feed_;
+  WatchDispatcher feed_;
   std::map<uint64_t, kv::Revision> applied_;
   int woken_ = 0;
 };

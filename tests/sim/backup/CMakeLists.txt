@@ -6,9 +6,9 @@ endif()
 mr_testing(mr_backup_sim_machine SOURCES location.cc process.cc scheduler.cc DEPS mr_client mr_storage)
 mr_testing(mr_backup_sim_cluster
   SOURCES cluster.cc cluster_api.cc connection.cc key_api.cc route.cc
-  DEPS mr_backup_sim_machine mr_api mr_backup mr_client mr_continuous Boost::json absl::strings)
+  DEPS mr_backup_sim_machine mr_api mr_backup mr_client mr_agent Boost::json absl::strings)
 mr_binary(backup_sim
-  SOURCES applications.cc blocking.cc comparison.cc faults.cc followers.cc histories.cc judge.cc main.cc
+  SOURCES applications.cc blocking.cc comparison.cc faults.cc agents.cc histories.cc judge.cc main.cc
           restores.cc rollbacks.cc scene.cc settings.cc surroundings.cc tool.cc world.cc
   DEPS mr_backup_sim_cluster mr_cli ${MR_ALLOCATOR})
 foreach(symbol

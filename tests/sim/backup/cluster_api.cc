@@ -86,7 +86,7 @@ class Handler : private Route {
     if (user == nullptr) return problem(404, "no_such_user");
     if (request.method == "PUT") {
       const auth::Token token{auth::from_hex(text_in(body, "sha256")).value_or(""),
-                              *continuous::typed_time(text_in(body, "created_at"))};
+                              *agent::typed_time(text_in(body, "created_at"))};
       return respond_to(cluster_.apply(registry::AddToken{user_name, token}), 200);
     }
     if (request.method == "DELETE") {
@@ -108,7 +108,7 @@ class Handler : private Route {
     return {{"id", epoch.text()},
             {"parent", epoch.parent},
             {"cause", epoch.cause == registry::EpochCause::kCopy ? "copy" : "restore"},
-            {"began_at", continuous::time_text(epoch.began_ms)}};
+            {"began_at", agent::time_text(epoch.began_ms)}};
   }
 
   std::optional<Response> serve_cluster() {
@@ -229,10 +229,10 @@ class Handler : private Route {
     const std::string id = std::to_string(++cluster_.last_id);
     const uint64_t revision = cluster_.keys().last_number();
     cluster_.snapshots[id] = {revision, expires_ns};
-    return respond(201, json::serialize(json::object{
-                            {"id", id},
-                            {"position", std::to_string(revision)},
-                            {"time", continuous::time_text(cluster_.clock.now_ms())}}));
+    return respond(
+        201, json::serialize(json::object{{"id", id},
+                                          {"position", std::to_string(revision)},
+                                          {"time", agent::time_text(cluster_.clock.now_ms())}}));
   }
 
   json::object describe_group(GroupId id) const {
@@ -387,7 +387,7 @@ std::string FeedStream::next(int64_t now_ns) {
     if (std::exchange(needs_checkpoint_, false)) name = "checkpoint";
   }
   absl::StrAppend(&text, "event: ", name, "\nid: ", position_, "\ndata: {\"time\":\"",
-                  continuous::time_text(cluster_.clock.now_ms()), "\"}\n\n");
+                  agent::time_text(cluster_.clock.now_ms()), "\"}\n\n");
   return text;
 }
 

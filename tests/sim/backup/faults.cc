@@ -33,7 +33,7 @@ int64_t Faults::choose_duration() {
 }
 
 Faults::Effect Faults::effect_on_one_follower() const {
-  return followers_.size() > 1 ? Effect::kHarmless : Effect::kMayStopBackup;
+  return agents_.size() > 1 ? Effect::kHarmless : Effect::kMayStopBackup;
 }
 
 /// The effects of the fault before it must be over, too.
@@ -58,12 +58,12 @@ void Faults::endure_with(T& setting, T faulty, T normal, const std::string& faul
 }
 
 void Faults::inject(Fault fault) {
-  FollowerService& follower = followers_[scene_.random.below(followers_.size())];
+  AgentService& follower = agents_[scene_.random.below(agents_.size())];
   if (fault <= Fault::kWriteOnce) return inject_in_storage(fault, follower);
   if (fault <= Fault::kFileCorruptUnverified) return damage_file(fault);
   if (fault == Fault::kUnmounted) return unmount();
   if (fault <= Fault::kAllClocks) return shift_clocks(fault, follower);
-  if (fault <= Fault::kShortKeep) return inject_in_followers(fault, follower);
+  if (fault <= Fault::kShortKeep) return inject_in_agents(fault, follower);
   if (fault <= Fault::kFeedLost) return inject_in_cluster(fault, follower);
   operate(fault);
 }
@@ -102,7 +102,7 @@ void Faults::roll_back(Fault fault) {
     return;
   }
   const bool is_running = std::ranges::all_of(
-      followers_, [](const FollowerService& each) { return each.has_run_for(kMinute); });
+      agents_, [](const AgentService& each) { return each.has_run_for(kMinute); });
   rollback.run(is_only_fault() && is_running && (is_exact || *point_ms > last_pause_ms_));
 }
 
@@ -114,8 +114,8 @@ void Faults::use_time_in_gap() {
   uint64_t at_ms = 0;
   {
     const Applications busy(scene_, scene_.production, Applications::Pace::kBusy);
-    for (FollowerService& each : followers_) each.kill(duration_ns);
-    endure("all followers are killed", Effect::kMayStopBackup, duration_ns);
+    for (AgentService& each : agents_) each.kill(duration_ns);
+    endure("all agents are killed", Effect::kMayStopBackup, duration_ns);
     at_ms = scene_.random.between(from_ms, clock.now_ms());
   }
   if (!scene_.pause(scene_.random_units(0, 2))) return;
@@ -127,7 +127,7 @@ void Faults::use_time_in_gap() {
   last_pause_ms_ = clock.now_ms() + 60'000;
 }
 
-void Faults::inject_in_storage(Fault fault, FollowerService& follower) {
+void Faults::inject_in_storage(Fault fault, AgentService& follower) {
   Location& location = scene_.location();
   switch (fault) {
     case Fault::kStorageDown:
@@ -159,7 +159,7 @@ void Faults::damage_file(Fault fault) {
   auto& files = scene_.location().files;
   // Without an intact segment, a location that loses its identity is rightly taken for another one.
   const auto is_intact_start = [](const auto& each) {
-    return each.first.ends_with(continuous::kStartFile) && !each.second.is_corrupt;
+    return each.first.ends_with(agent::kStartFile) && !each.second.is_corrupt;
   };
   if (std::ranges::none_of(files, is_intact_start)) return;
   const auto file =
@@ -167,12 +167,12 @@ void Faults::damage_file(Fault fault) {
   const bool corrupts = fault == Fault::kFileCorrupt || fault == Fault::kFileCorruptUnverified;
   scene_.note("FAULT " + file->first + (corrupts ? " is corrupt" : " is lost"));
   const auto is_change_file = [](const auto& each) {
-    return each.first.starts_with(continuous::kChangesDirectory) && each.first.ends_with('Z');
+    return each.first.starts_with(agent::kChangesDirectory) && each.first.ends_with('Z');
   };
   const bool is_last_point =
       is_change_file(*file) && std::none_of(std::next(file), files.end(), is_change_file);
-  const bool is_manifest_of_set = file->first.starts_with(continuous::kGroupsDirectory) &&
-                                  file->first.ends_with(backup::kListName);
+  const bool is_manifest_of_set =
+      file->first.starts_with(agent::kGroupsDirectory) && file->first.ends_with(backup::kListName);
   if (!corrupts) {
     files.erase(file);
   } else {
@@ -182,7 +182,7 @@ void Faults::damage_file(Fault fault) {
   if (fault == Fault::kFileLostUnverified) return await_check();
   if (fault == Fault::kFileCorruptUnverified) return await_verification();
   // Without its last point, a location looks complete, and without its manifest, a set looks
-  // unfinished. Only a follower can notice these losses.
+  // unfinished. Only an agent can notice these losses.
   if ((is_last_point || is_manifest_of_set) && fault == Fault::kFileLost) {
     const int64_t wait_ms =
         (scene_.settings.groups_every_ns + scene_.settings.unit_ns) / env::kMillisecond;
@@ -191,7 +191,7 @@ void Faults::damage_file(Fault fault) {
            scene_.pause(kSecond)) {
     }
   }
-  // Only the identity file tells `verify` where to report, and only a follower writes it again.
+  // Only the identity file tells `verify` where to report, and only an agent writes it again.
   for (int attempt = 0; attempt < kVerifyAttemptsMax && scene_.pause(scene_.random_units(0, 4));
        ++attempt) {
     if (run_verify(scene_)) return judge_.note_verified();
@@ -205,7 +205,7 @@ void Faults::unmount() {
   const auto& below = scene_.location().below_mount.emplace();
   const int64_t duration_ns = choose_duration();
   endure("the volume is unmounted", Effect::kMayStopBackup, duration_ns);
-  if (below.contains(continuous::kIdentityFile)) {
+  if (below.contains(agent::kIdentityFile)) {
     scene_.fail("LOST: a follower has begun a backup below the mount point");
   }
   if (duration_ns > 2 * scene_.settings.max_age_ns && judge_.health_problem().empty()) {
@@ -215,7 +215,7 @@ void Faults::unmount() {
   await_check();
 }
 
-/// A follower lists all files once per quarter of --keep.
+/// An agent lists all files once per quarter of --keep.
 void Faults::await_check() {
   if (scene_.pause(scene_.settings.keep_ns / 4 + scene_.settings.unit_ns)) judge_.note_verified();
 }
@@ -226,45 +226,45 @@ void Faults::await_verification() {
     judge_.note_verified();
 }
 
-void Faults::terminate(FollowerService& follower, int64_t duration_ns) {
+void Faults::terminate(AgentService& follower, int64_t duration_ns) {
   const int64_t signalled_ns = scene_.now_ns();
   const bool is_undisturbed =
-      is_only_fault() && followers_.size() == 1 && follower.has_run_for(kMinute);
+      is_only_fault() && agents_.size() == 1 && follower.has_run_for(kMinute);
   follower.terminate(duration_ns);
   endure(follower.name() + " is terminated", effect_on_one_follower(), duration_ns);
   if (is_undisturbed && duration_ns > kMinute)
     judge_.expect_saved(signalled_ns, "the follower got SIGTERM then");
 }
 
-void Faults::shift_clocks(Fault fault, FollowerService& follower) {
+void Faults::shift_clocks(Fault fault, AgentService& follower) {
   constexpr std::array kErrorsNs = {3 * kSecond, 45 * kSecond, 3 * kMinute, 2 * kHour, 30 * kDay};
   const int64_t size_ns = kErrorsNs[scene_.random.below(kErrorsNs.size())];
   const int64_t error_ns = scene_.random.chance(0.5) ? size_ns : -size_ns;
   const auto set_error = [&](int64_t now_error_ns) {
-    if (fault != Fault::kFollowerClock) scene_.cluster().clock.set_error(now_error_ns);
-    for (FollowerService& each : followers_) {
-      if (fault == Fault::kAllClocks || (fault == Fault::kFollowerClock && &each == &follower)) {
+    if (fault != Fault::kAgentClock) scene_.cluster().clock.set_error(now_error_ns);
+    for (AgentService& each : agents_) {
+      if (fault == Fault::kAllClocks || (fault == Fault::kAgentClock && &each == &follower)) {
         each.machine.clock_error_ns = now_error_ns;
       }
     }
   };
-  const std::string whose = fault == Fault::kFollowerClock  ? follower.name() + "'s clock"
+  const std::string whose = fault == Fault::kAgentClock     ? follower.name() + "'s clock"
                             : fault == Fault::kClusterClock ? "the cluster's clock"
                                                             : "every clock";
   set_error(error_ns);
   endure(whose + " is " + elapsed_text(size_ns) + (error_ns > 0 ? " ahead" : " behind"),
-         fault == Fault::kFollowerClock ? Effect::kHarmless : Effect::kMayStopBackup,
+         fault == Fault::kAgentClock ? Effect::kHarmless : Effect::kMayStopBackup,
          choose_duration());
   set_error(0);
   // The record then keeps the wrong times.
-  if (fault != Fault::kFollowerClock && scene_.random.chance(0.3))
-    inject_in_followers(Fault::kKillAll, follower);
+  if (fault != Fault::kAgentClock && scene_.random.chance(0.3))
+    inject_in_agents(Fault::kKillAll, follower);
 }
 
-void Faults::inject_in_followers(Fault fault, FollowerService& follower) {
+void Faults::inject_in_agents(Fault fault, AgentService& follower) {
   const int64_t duration_ns = choose_duration();
   const auto restart_with_keep = [this](int64_t keep_ns) {
-    for (FollowerService& each : followers_) {
+    for (AgentService& each : agents_) {
       each.keep_ns = keep_ns;
       each.terminate(0);
     }
@@ -274,8 +274,8 @@ void Faults::inject_in_followers(Fault fault, FollowerService& follower) {
       follower.kill(duration_ns);
       return endure(follower.name() + " is killed", effect_on_one_follower(), duration_ns);
     case Fault::kKillAll:
-      for (FollowerService& each : followers_) each.kill(duration_ns);
-      return endure("all followers are killed", Effect::kMayStopBackup, duration_ns);
+      for (AgentService& each : agents_) each.kill(duration_ns);
+      return endure("all agents are killed", Effect::kMayStopBackup, duration_ns);
     case Fault::kTerminate:
       return terminate(follower, duration_ns);
     case Fault::kSuspend:
@@ -290,7 +290,7 @@ void Faults::inject_in_followers(Fault fault, FollowerService& follower) {
   }
 }
 
-void Faults::inject_in_cluster(Fault fault, FollowerService& follower) {
+void Faults::inject_in_cluster(Fault fault, AgentService& follower) {
   Cluster& cluster = scene_.cluster();
   if (fault == Fault::kClusterCutOff) {
     return endure_with(follower.machine.reaches_cluster, false, true,

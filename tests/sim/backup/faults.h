@@ -1,11 +1,11 @@
 #pragma once
-// Makes the storage, the clocks, the followers and the cluster fail, and repairs them again.
+// Makes the storage, the clocks, the agents and the cluster fail, and repairs them again.
 
 #include <deque>
 #include <string>
 #include <vector>
 
-#include "followers.h"
+#include "agents.h"
 #include "histories.h"
 #include "judge.h"
 #include "scene.h"
@@ -14,8 +14,8 @@ namespace multiraft::backup_sim {
 
 class Faults {
  public:
-  Faults(Scene& scene, Judge& judge, std::deque<FollowerService>& followers)
-      : scene_(scene), judge_(judge), followers_(followers), histories_(scene, judge, followers) {}
+  Faults(Scene& scene, Judge& judge, std::deque<AgentService>& agents)
+      : scene_(scene), judge_(judge), agents_(agents), histories_(scene, judge, agents) {}
 
   /// Blocks until Settings::faults_ns has passed, and the last of these faults has been repaired.
   void run_lane(const std::vector<Fault>& lane);
@@ -27,20 +27,20 @@ class Faults {
   };
 
   void inject(Fault fault);
-  void inject_in_storage(Fault fault, FollowerService& follower);
-  void inject_in_followers(Fault fault, FollowerService& follower);
-  void inject_in_cluster(Fault fault, FollowerService& follower);
+  void inject_in_storage(Fault fault, AgentService& follower);
+  void inject_in_agents(Fault fault, AgentService& follower);
+  void inject_in_cluster(Fault fault, AgentService& follower);
   void operate(Fault fault);
   void roll_back(Fault fault);
   void use_time_in_gap();
-  void shift_clocks(Fault fault, FollowerService& follower);
+  void shift_clocks(Fault fault, AgentService& follower);
   void damage_file(Fault fault);
   void unmount();
-  /// Gives the follower the time to notice that files are missing.
+  /// Gives the agent the time to notice that files are missing.
   void await_check();
   /// Gives it the time to read all files.
   void await_verification();
-  void terminate(FollowerService& follower, int64_t duration_ns);
+  void terminate(AgentService& follower, int64_t duration_ns);
   bool is_only_fault() const;
   /// Lets a fault last.
   void endure(const std::string& fault, Effect effect, int64_t duration_ns);
@@ -52,7 +52,7 @@ class Faults {
 
   Scene& scene_;
   Judge& judge_;
-  std::deque<FollowerService>& followers_;
+  std::deque<AgentService>& agents_;
   Histories histories_;
   uint64_t last_pause_ms_ = 0;  ///< A rollback may refuse earlier times, unless they are points.
 };

@@ -16,8 +16,8 @@ constexpr int64_t kVerdictNsMax = 3 * kMinute;
 
 }  // namespace
 
-Histories::Histories(Scene& scene, Judge& judge, std::deque<FollowerService>& followers)
-    : scene_(scene), judge_(judge), followers_(followers) {
+Histories::Histories(Scene& scene, Judge& judge, std::deque<AgentService>& agents)
+    : scene_(scene), judge_(judge), agents_(agents) {
   scene.on_written = [this](Process& process, const Location& location, const std::string& name) {
     if (!started_ns_.empty()) note_written(dynamic_cast<Tool&>(process), location, name);
   };
@@ -25,11 +25,11 @@ Histories::Histories(Scene& scene, Judge& judge, std::deque<FollowerService>& fo
 
 void Histories::note_written(const Tool& agent, const Location& location, const std::string& name) {
   if (&location != &scene_.location()) return;
-  if (name.starts_with(continuous::kGroupsDirectory) && name.ends_with(backup::kListName)) {
+  if (name.starts_with(agent::kGroupsDirectory) && name.ends_with(backup::kListName)) {
     scene_.scheduler.spawn(nullptr, [this] { judge_.check_newest_set(); });
   }
-  if (!name.starts_with(continuous::kChangesDirectory)) return;
-  const auto point = continuous::Point::parse({}, name.substr(name.rfind('/') + 1));
+  if (!name.starts_with(agent::kChangesDirectory)) return;
+  const auto point = agent::Point::parse({}, name.substr(name.rfind('/') + 1));
   if (!point) return;
   const Cluster& cluster = *agent.site().cluster;
   const int64_t cut_ns = cluster.clock.last_moment_by(point->time_ms);
@@ -67,9 +67,9 @@ void Histories::start(Cluster& copy, bool has_flag) {
   started_ns_[&copy] = scene_.now_ns();
 }
 
-void Histories::stop_followers(int64_t downtime_ns) {
+void Histories::stop_agents(int64_t downtime_ns) {
   const bool kills = scene_.random.chance(0.5);
-  for (FollowerService& each : followers_) {
+  for (AgentService& each : agents_) {
     kills ? each.kill(downtime_ns) : each.terminate(downtime_ns);
   }
 }
@@ -82,8 +82,8 @@ void Histories::run_copy() {
   const int64_t lifetime_ns =
       scene_.random.chance(0.5) ? kVerdictNsMax : scene_.random_units(0.2, 2);
   if (is_stopped) {
-    scene_.note("FAULT production's followers are stopped");
-    stop_followers(delay_ns + lifetime_ns + kMinute);
+    scene_.note("FAULT production's agents are stopped");
+    stop_agents(delay_ns + lifetime_ns + kMinute);
     if (!scene_.pause(random_ns(scene_.random, 0, 30 * kSecond))) return;
   }
   Cluster& copy = take_copy();
@@ -104,7 +104,7 @@ void Histories::run_copy() {
   scene_.note("staging is removed");
   if (!may_take_over) check_newest_restore();
   if (!is_stopped) return;
-  for (FollowerService& each : followers_) each.kill(0);
+  for (AgentService& each : agents_) each.kill(0);
   await_backup();
 }
 
@@ -116,7 +116,7 @@ void Histories::rewind() {
     return;
   }
   const uint64_t discarded_revision = scene_.cluster().keys().last_number();
-  if (scene_.random.chance(0.6)) stop_followers(random_ns(scene_.random, 0, kMinute));
+  if (scene_.random.chance(0.6)) stop_agents(random_ns(scene_.random, 0, kMinute));
   scene_.note("FAULT production returns to the copy");
   start(copy, scene_.random.chance(0.3));
   scene_.production.cluster = &copy;
@@ -130,10 +130,10 @@ void Histories::rewind() {
 
 void Histories::await_backup() {
   const uint64_t began_ms = scene_.cluster().clock.now_ms();
-  const auto is_refused = [](const FollowerService& each) { return each.refusal.has_value(); };
+  const auto is_refused = [](const AgentService& each) { return each.refusal.has_value(); };
   int64_t deadline_ns = scene_.now_ns() + kVerdictNsMax;
   for (bool has_chosen = false; scene_.pause(5 * kSecond);) {
-    if (!has_chosen && std::ranges::any_of(followers_, is_refused)) {
+    if (!has_chosen && std::ranges::any_of(agents_, is_refused)) {
       if (judge_.health_problem().empty()) {
         return scene_.fail("TWO HISTORIES: health is ok although an agent is refused");
       }
@@ -146,18 +146,18 @@ void Histories::await_backup() {
       return scene_.fail("STUCK: the backup does not continue: " + judge_.health_problem());
     }
   }
-  for (FollowerService& each : followers_) each.refusal.reset();
+  for (AgentService& each : agents_) each.refusal.reset();
   judge_.note_own_history();
   check_newest_restore();
 }
 
 void Histories::choose_history() {
-  stop_followers(kHour);
+  stop_agents(kHour);
   if (!scene_.pause(30 * kSecond)) return;
   Cluster& cluster = scene_.cluster();
   if (scene_.random.chance(0.6)) {
     adopter_ = &cluster;
-    for (FollowerService& each : followers_) each.adopted_epoch = cluster.view().epoch().text();
+    for (AgentService& each : agents_) each.adopted_epoch = cluster.view().epoch().text();
   } else {
     Tool tool(scene_, scene_.production, "the operator");
     if (tool.run("backup forget " + cluster.view().backups()->front().name + " --yes") !=
@@ -167,7 +167,7 @@ void Histories::choose_history() {
     scene_.production.location =
         &scene_.location_at(absl::StrCat("s3://sim/production-", scene_.locations.size()));
   }
-  stop_followers(0);
+  stop_agents(0);
 }
 
 void Histories::check_newest_restore() {

@@ -7,7 +7,7 @@
 #include <map>
 #include <string>
 
-#include "followers.h"
+#include "agents.h"
 #include "judge.h"
 #include "scene.h"
 
@@ -17,7 +17,7 @@ namespace multiraft::backup_sim {
 /// has allowed it. The clocks must always be right.
 class Histories {
  public:
-  Histories(Scene& scene, Judge& judge, std::deque<FollowerService>& followers);
+  Histories(Scene& scene, Judge& judge, std::deque<AgentService>& agents);
 
   /// Runs a copy as staging for a while. Production's agents run, or are stopped meanwhile.
   void run_copy();
@@ -37,7 +37,7 @@ class Histories {
   bool has_other_history(const Cluster& cluster) const;
   Cluster& take_copy();
   void start(Cluster& copy, bool has_flag);
-  void stop_followers(int64_t downtime_ns);
+  void stop_agents(int64_t downtime_ns);
   /// Waits until production's backup continues. If its agents are refused, the operator acts.
   void await_backup();
   void choose_history();
@@ -46,7 +46,7 @@ class Histories {
 
   Scene& scene_;
   Judge& judge_;
-  std::deque<FollowerService>& followers_;
+  std::deque<AgentService>& agents_;
   std::map<const Location*, Tip> tips_;
   std::map<const Cluster*, int64_t> started_ns_;
   const Cluster* adopter_ = nullptr;  ///< Its agents have got --adopt-epoch.

@@ -15,9 +15,9 @@
 namespace multiraft::backup_sim {
 namespace {
 
-using continuous::time_text;
+using agent::time_text;
 
-/// A follower adds milliseconds to keep its labels apart.
+/// An agent adds milliseconds to keep its labels apart.
 constexpr uint64_t kLabelLeadMsMax = 100;
 /// What the manual promises while an agent works, apart from the time that the storage takes.
 constexpr int64_t kGroupsLossNsMax = kMinute;
@@ -25,7 +25,7 @@ constexpr int64_t kAccessLossNsMax = 15 * kSecond;
 constexpr int64_t kStorageCallsPerSet = 30;
 
 struct Restored {
-  continuous::Point point;
+  agent::Point point;
   Contents contents;
   std::set<GroupId> missing;  ///< The restore says that it lacks them.
 };
@@ -52,10 +52,10 @@ class Judge::Reading {
         copy_{location.url, location.is_encrypted, location.files},
         process_(scene.scheduler, kWorkingMachine, 0),
         storage_(open_location(copy_, process_)),
-        catalog_(continuous::Catalog::load(*storage_)) {}
+        catalog_(agent::Catalog::load(*storage_)) {}
 
   /// False if the point needs another location, or another --epoch.
-  bool covers(const Location& location, const continuous::Point& point) const {
+  bool covers(const Location& location, const agent::Point& point) const {
     if (copy_.url != location.url) return false;
     const std::string history = history_of(point);
     return history.empty() || history == catalog_->selected_history();
@@ -69,15 +69,15 @@ class Judge::Reading {
   }
 
   /// As --epoch does.
-  void select_history_of(const continuous::Point& point) {
+  void select_history_of(const agent::Point& point) {
     const std::string history = history_of(point);
     if (!history.empty()) (void)catalog_->select(history);
   }
 
   /// The point with this time, if it is not of the selected history.
-  std::optional<continuous::Point> find_in_other_history(uint64_t time_ms) const {
+  std::optional<agent::Point> find_in_other_history(uint64_t time_ms) const {
     if (!catalog_ || catalog_->find_point(time_ms)) return std::nullopt;
-    for (const continuous::Point& point : catalog_->all_points()) {
+    for (const agent::Point& point : catalog_->all_points()) {
       if (point.time_ms == time_ms) return point;
     }
     return std::nullopt;
@@ -85,18 +85,18 @@ class Judge::Reading {
 
   Result<Restored> restore_at(std::optional<uint64_t> at_ms) {
     if (!catalog_) return catalog_.status();
-    const Result<continuous::RestorePlan> plan = catalog_->plan(at_ms);
+    const Result<agent::RestorePlan> plan = catalog_->plan(at_ms);
     return plan ? restore(*plan) : plan.status();
   }
 
   /// A time that the cluster's clock has shown twice does not identify a point for --at.
   Result<Restored> restore_labelled(uint64_t time_ms) {
     if (!catalog_ || !scene_.is_ambiguous(time_ms)) return restore_at(time_ms);
-    const std::optional<continuous::Point> point = catalog_->find_point(time_ms);
+    const std::optional<agent::Point> point = catalog_->find_point(time_ms);
     return point ? restore(catalog_->plan_for(*point, time_ms)) : restore_at(time_ms);
   }
 
-  Result<Restored> restore_point(const continuous::Point& point) {
+  Result<Restored> restore_point(const agent::Point& point) {
     if (!catalog_) return catalog_.status();
     if (std::ranges::count(catalog_->restore_points(), point) == 0) {
       return Status(StatusCode::kNotFound, "the catalog does not list it");
@@ -116,15 +116,15 @@ class Judge::Reading {
   }
 
  private:
-  std::string history_of(const continuous::Point& point) const {
+  std::string history_of(const agent::Point& point) const {
     if (!catalog_ || !catalog_->segments().contains(point.segment)) return "";
     return catalog_->segments().at(point.segment).history;
   }
 
-  Result<Restored> restore(const continuous::RestorePlan& plan) {
+  Result<Restored> restore(const agent::RestorePlan& plan) {
     ++scene_.outcome.checked_points;
     const auto source =
-        continuous::PointSource::open(process_, *storage_, plan, {}, kTemporaryDirectory, nullptr);
+        agent::PointSource::open(process_, *storage_, plan, {}, kTemporaryDirectory, nullptr);
     if (!source) return source.status();
     const Result<registry::RegistryView> registry = (*source)->read_registry();
     if (!registry) return registry.status();
@@ -147,7 +147,7 @@ class Judge::Reading {
   Location copy_;
   Process process_;
   const std::unique_ptr<storage::Storage> storage_;
-  Result<continuous::Catalog> catalog_;
+  Result<agent::Catalog> catalog_;
 };
 
 std::string health_problem_of(const Cluster& cluster) {
@@ -202,7 +202,7 @@ Result<Rows> Judge::keys_read_by(const std::string& line) {
   const std::string copy = text_after(line, scene_.location().url + "/", " ");
   if (!copy.empty()) return Reading(scene_).read_undo_copy(copy);
   const std::string at = text_after(line, "--at ", " ");
-  const Result<continuous::Moment> moment = continuous::typed_moment(at, absl::UTCTimeZone());
+  const Result<agent::Moment> moment = agent::typed_moment(at, absl::UTCTimeZone());
   if (!moment) return moment.status();
   const Result<Restored> restored = Reading(scene_).restore_at(moment->ms);
   if (!restored) return restored.status();
@@ -239,7 +239,7 @@ Demand Judge::demand_of(const registry::BackupRecord& record, bool is_ok) const 
   }
   for (const registry::BackupPart& part : contents.groups) {
     demand.earliest.groups_ns[part.group] = std::max(groups_ns, first_moment_of(part.saved_ms));
-    // The record says that it has no copy, and health counts from when a follower first saw it.
+    // The record says that it has no copy, and health counts from when an agent first saw it.
     if (part.saved_ms == 0 && scene_.cluster().clock.last_moment_by(part.awaited_ms) >= groups_ns) {
       demand.ignored_groups.insert(part.group);
     }
@@ -299,7 +299,7 @@ std::optional<Judge::Promise> Judge::check_claim(Reading& reading, const std::st
   return std::nullopt;
 }
 
-void Judge::check_former_claim(const continuous::Point& point) {
+void Judge::check_former_claim(const agent::Point& point) {
   const std::string subject = "the record's oldest point is " + point.path();
   Reading reading(scene_);
   reading.select_history_of(point);

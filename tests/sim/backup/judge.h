@@ -62,7 +62,7 @@ class Judge {
   class Reading;
   /// A restore point that health has claimed.
   struct Promise {
-    continuous::Point point;
+    agent::Point point;
     Rows keys;
     Moments written;
     const Cluster* cluster = nullptr;
@@ -76,7 +76,7 @@ class Judge {
   /// Returns nothing unless the point is there and has the state of its time.
   std::optional<Promise> check_claim(Reading& reading, const std::string& claim, uint64_t time_ms);
   /// For a point that the location has kept from before --adopt-epoch.
-  void check_former_claim(const continuous::Point& point);
+  void check_former_claim(const agent::Point& point);
   void check_recent(Reading& reading, const std::string& subject, Demand demand);
   /// Returns the error of a restore that fails, and the violation of one that succeeds wrongly.
   Status check_promise(Reading& reading, const Promise& promise);

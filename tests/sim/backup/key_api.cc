@@ -93,8 +93,8 @@ json::object describe_fence(const Cluster& cluster, const FenceRecord& fence) {
                     : fence.phase == FencePhase::kAll  ? "all"
                                                        : "lifting"},
           {"note", fence.note},
-          {"created_at", continuous::time_text(fence.created_ms)},
-          {"now", continuous::time_text(cluster.clock.now_ms())}};
+          {"created_at", agent::time_text(fence.created_ms)},
+          {"now", agent::time_text(cluster.clock.now_ms())}};
 }
 
 /// Each write is applied separately, so an unavailable range leaves the request half done.

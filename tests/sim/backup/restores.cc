@@ -19,7 +19,7 @@ Site add_site(Scene& scene, const std::string& name) {
 }
 
 std::string restore_line(const Location& location, uint64_t at_ms) {
-  return "backup restore " + Tool::words_for(location) + " --at " + continuous::time_text(at_ms) +
+  return "backup restore " + Tool::words_for(location) + " --at " + agent::time_text(at_ms) +
          " --partial --add-users --yes";
 }
 

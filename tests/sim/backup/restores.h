@@ -1,5 +1,5 @@
 #pragma once
-// The commands that an operator runs on a location while its followers continue.
+// The commands that an operator runs on a location while its agents continue.
 
 #include "judge.h"
 #include "scene.h"

@@ -70,7 +70,7 @@ Rollback::Rollback(Scene& scene, Judge& judge, uint64_t at_ms)
 
 std::string Rollback::command_line() const {
   return absl::StrCat("backup rollback ", Tool::words_for(scene_.location()), " --at ",
-                      continuous::time_text(at_ms_),
+                      agent::time_text(at_ms_),
                       prefix_.empty() ? " --start ''" : " --prefix " + prefix_,
                       std::ranges::count(wanted_, Rows()) > 0 ? " --allow-empty" : "");
 }

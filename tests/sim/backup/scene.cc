@@ -43,8 +43,7 @@ int64_t Scene::random_units(double low, double high) {
 }
 
 bool Scene::is_ambiguous(uint64_t time_ms) const {
-  constexpr int64_t kIdlePauseNs =
-      static_cast<int64_t>(continuous::kIdlePauseMs) * env::kMillisecond;
+  constexpr int64_t kIdlePauseNs = static_cast<int64_t>(agent::kIdlePauseMs) * env::kMillisecond;
   return cluster().clock.is_ambiguous(time_ms, 2 * settings.every_ns + kIdlePauseNs);
 }
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "agents.h"
 #include "applications.h"
-#include "followers.h"
 #include "scene.h"
 
 namespace multiraft::backup_sim {
@@ -22,7 +22,7 @@ struct SecondSite {
 
   Site site;
   Applications applications;
-  FollowerService follower;
+  AgentService follower;
 };
 
 }  // namespace multiraft::backup_sim

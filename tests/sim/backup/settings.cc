@@ -17,11 +17,10 @@ std::span<const Schedule> all_schedules() {
   const std::vector<Fault> processes = {kKill, kKillAll, kTerminate, kSuspend};
   const std::vector<Fault> cluster = {kClusterCutOff, kClusterFlaky, kGroupDown, kRangeDown,
                                       kFeedLost};
-  const std::vector<Fault> clocks = {kFollowerClock, kClusterClock, kAllClocks};
+  const std::vector<Fault> clocks = {kAgentClock, kClusterClock, kAllClocks};
   static const std::vector<Schedule> kSchedules = {
       {"stores",
-       {{kNoRoomForBase, kSlowBase, kSlowBase, kGroupDown, kWriteOnce, kFollowerClock,
-         kTerminate}}},
+       {{kNoRoomForBase, kSlowBase, kSlowBase, kGroupDown, kWriteOnce, kAgentClock, kTerminate}}},
       {"clocks", {clocks, processes}},
       {"restores", {{kRestore}, {kKill, kTerminate, kShortKeep, kAllClocks, kFeedLost}}},
       {"storage", {storage, storage, processes}},
@@ -57,7 +56,7 @@ Settings choose_settings(uint64_t seed, const Schedule* schedule) {
   };
   return {.seed = seed,
           .schedule = *schedule,
-          .followers = random.chance(0.25) && !schedule->lasts_days ? 2 : schedule->followers_min,
+          .agents = random.chance(0.25) && !schedule->lasts_days ? 2 : schedule->agents_min,
           .unit_ns = unit_ns,
           .faults_ns = 30 * unit_ns,
           .storage_latency_ns_max = (random.chance(0.3) ? 300 : 10) * env::kMillisecond,
@@ -73,7 +72,7 @@ Settings choose_settings(uint64_t seed, const Schedule* schedule) {
 Settings choose_crash_settings(uint64_t seed) {
   const Schedule calm{"crashes", {}};
   Settings settings = choose_settings(seed, &calm);
-  settings.followers = 1;
+  settings.agents = 1;
   settings.awaits_retention = true;
   settings.faults_ns = 7 * kMinute;
   settings.every_ns = 40 * kSecond;

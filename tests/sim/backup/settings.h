@@ -10,7 +10,7 @@ namespace multiraft::backup_sim {
 
 enum class Fault : uint8_t {
   kStorageDown,
-  kStorageCutOff,  ///< For one follower.
+  kStorageCutOff,  ///< For one agent.
   kStorageFlaky,
   kStorageFull,
   kNoRoomForBase,
@@ -18,17 +18,17 @@ enum class Fault : uint8_t {
   kWriteOnce,
   kFileLost,
   kFileCorrupt,
-  kFileLostUnverified,  ///< The follower must notice it without `verify`.
+  kFileLostUnverified,  ///< The agent must notice it without `verify`.
   kFileCorruptUnverified,
   kUnmounted,
-  kFollowerClock,
+  kAgentClock,
   kClusterClock,
   kAllClocks,
   kKill,
   kKillAll,
   kTerminate,
   kSuspend,
-  kShortKeep,  ///< The followers are restarted with a mistyped --keep.
+  kShortKeep,  ///< The agents are restarted with a mistyped --keep.
   kClusterCutOff,
   kClusterFlaky,
   kGroupDown,
@@ -41,7 +41,7 @@ enum class Fault : uint8_t {
   kWrongBackup,
   kRollback,
   kInterruptedRollback,
-  kGap,  ///< The followers are stopped, and a command then gets a time from that period.
+  kGap,  ///< The agents are stopped, and a command then gets a time from that period.
   kCopy,
   kRewind,
 };
@@ -50,9 +50,9 @@ struct Schedule {
   std::string_view name;
   /// The faults of one lane follow each other, and those of different lanes overlap.
   std::vector<std::vector<Fault>> lanes;
-  size_t followers_min = 1;
+  size_t agents_min = 1;
   bool lasts_days = false;
-  /// Nothing disturbs the followers, and they have the default --groups-every.
+  /// Nothing disturbs the agents, and they have the default --groups-every.
   bool is_calm = false;
 };
 std::span<const Schedule> all_schedules();
@@ -60,13 +60,13 @@ std::span<const Schedule> all_schedules();
 struct Settings {
   uint64_t seed = 0;
   Schedule schedule;
-  size_t followers = 1;
+  size_t agents = 1;
   /// A minute or an hour. All other durations are proportional to it.
   int64_t unit_ns = 0;
   int64_t faults_ns = 0;
   int64_t storage_latency_ns_max = 0;
   bool encrypts = false;
-  // -- The options of the followers.
+  // -- The options of the agents.
   int64_t every_ns = 0;
   int64_t base_every_ns = 0;
   int64_t groups_every_ns = 0;
@@ -74,7 +74,7 @@ struct Settings {
   int64_t max_age_ns = 0;
   /// The run continues until all files from the time of the faults must be gone.
   bool awaits_retention = false;
-  /// Kills the follower at this step, of which each change of a file has two. 0: never.
+  /// Kills the agent at this step, of which each change of a file has two. 0: never.
   uint64_t crash_step = 0;
 };
 

@@ -37,7 +37,7 @@ std::unique_ptr<client::Client> make_client(env::Environment& env, client::Acces
 Result<std::unique_ptr<storage::Storage>> open_bucket(env::Environment& env,
                                                       const s3::Options& options) {
   Tool& tool = dynamic_cast<Tool&>(env);
-  const size_t undo_at = options.url.find("/" + continuous::kUndoDirectory + "/");
+  const size_t undo_at = options.url.find("/" + agent::kUndoDirectory + "/");
   std::unique_ptr<storage::Storage> whole =
       open_unpacked(tool.scene().location_at(options.url.substr(0, undo_at)), tool, tool.read_ns);
   if (undo_at == std::string::npos) return whole;

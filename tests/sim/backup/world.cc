@@ -4,24 +4,24 @@
 #include <deque>
 #include <optional>
 
+#include "agents.h"
 #include "applications.h"
 #include "backup/agent/undo_copy.h"
 #include "faults.h"
-#include "followers.h"
 #include "judge.h"
 
 namespace multiraft::backup_sim {
 namespace {
 
-/// The longest pauses of a follower between two attempts are five minutes, and two can add up.
+/// The longest pauses of an agent between two attempts are five minutes, and two can add up.
 constexpr int64_t kRecoveryNsMax = 12 * kMinute;
 constexpr int64_t kExitNsMax = 10 * kMinute;
 
 class World {
  public:
   World(const Settings& settings, bool prints_notes) : scene_(settings, prints_notes) {
-    for (size_t i = 1; i <= settings.followers; ++i) {
-      followers_.emplace_back(scene_, scene_.production, "follower " + std::to_string(i));
+    for (size_t i = 1; i <= settings.agents; ++i) {
+      agents_.emplace_back(scene_, scene_.production, "follower " + std::to_string(i));
     }
     scene_.cluster().populate(scene_.random);
     scene_.location().around_change = [this](Process& process) { count_crash_step(process); };
@@ -34,7 +34,7 @@ class World {
     scene_.scheduler.run([this] {
       applications_.emplace(scene_, scene_.production, Applications::Pace::kUsual);
       start([this] { watch(); });
-      for (FollowerService& follower : followers_) start([&follower] { follower.run(); });
+      for (AgentService& follower : agents_) start([&follower] { follower.run(); });
       endure_faults();
       expect_recovery();
       if (scene_.settings.awaits_retention) expect_retention();
@@ -61,7 +61,7 @@ class World {
 
   void check_refusals() {
     if (judge_.has_seen_damage() || judge_.has_other_history()) return;
-    for (const FollowerService& each : followers_) {
+    for (const AgentService& each : agents_) {
       if (each.refusal) scene_.fail("REFUSED: " + each.name() + " " + *each.refusal);
     }
   }
@@ -127,9 +127,9 @@ class World {
     if (!scene_.pause(2 * settings.keep_ns + 3 * settings.base_every_ns)) return;
     for (const auto& [name, file] : scene_.location().files) {
       const bool describes_location =
-          name == continuous::kIdentityFile || name.starts_with("retention/keep_");
+          name == agent::kIdentityFile || name.starts_with("retention/keep_");
       // Only the operator deletes the copies that undo a rollback.
-      const bool is_undo_copy = name.starts_with(continuous::kUndoDirectory);
+      const bool is_undo_copy = name.starts_with(agent::kUndoDirectory);
       if (file.written_ns < began_ns && !describes_location && !is_undo_copy) {
         return scene_.fail("LEAK: " + name + " remains since " + elapsed_text(file.written_ns));
       }
@@ -152,8 +152,8 @@ class World {
   Scene scene_;
   Judge judge_{scene_};
   std::optional<Applications> applications_;
-  std::deque<FollowerService> followers_;
-  Faults faults_{scene_, judge_, followers_};
+  std::deque<AgentService> agents_;
+  Faults faults_{scene_, judge_, agents_};
 };
 
 }  // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// One run: applications write, followers save, faults come and go, and the judge watches.
+// One run: applications write, agents save, faults come and go, and the judge watches.
 
 #include "scene.h"
 #include "settings.h"

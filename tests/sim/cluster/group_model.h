@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/kv_engine.h"
 #include "multiraft/state_machine.h"
 #include "multiraft/types.h"
@@ -24,7 +24,7 @@ struct KeyChange {
   std::optional<std::string> value;  ///< Empty if the key was removed.
 };
 
-class GroupModel final : kv::ChangeFeed {
+class GroupModel final : kv::ChangeObserver {
  public:
   using Content = std::map<std::string, std::string>;
 

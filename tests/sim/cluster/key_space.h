@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "kv/kv_engine.h"
 #include "kv/txn/step.h"
 #include "multiraft/state_machine.h"
@@ -37,7 +37,7 @@ struct ShownValue {
 
 /// Checks answer with what is wrong, in words that begin with the kind of violation; empty if
 /// nothing is.
-class KeySpace final : kv::ChangeFeed {
+class KeySpace final : kv::ChangeObserver {
  public:
   KeySpace();
   ~KeySpace() override;
@@ -150,7 +150,7 @@ class KeySpace final : kv::ChangeFeed {
   /// The last one that a state at `revision` has; null: none.
   static const Version* held(const Versions& versions, kv::Revision revision);
 
-  // kv::ChangeFeed
+  // kv::ChangeObserver
   bool wants(GroupId) override { return true; }
   void committed(GroupId group, kv::Revision after, kv::Revision through,
                  std::span<const kv::Change> changes) override;

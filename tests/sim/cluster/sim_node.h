@@ -123,7 +123,7 @@ class SimNode final : public node::NodeListener {
   keyspace::Router& router(uint32_t worker) { return node_->router(worker); }
   etcd::Stores& stores() { return node_->stores(); }
   /// Delivers changes to clients that watch keys.
-  service::WatchFeed& feed() { return node_->watch_feed(); }
+  service::WatchDispatcher& feed() { return node_->watch_feed(); }
 
   static std::string host_name(NodeId id) { return "n" + to_string(id); }
 

@@ -49,7 +49,7 @@ inline std::string shown(const Answer& answer) {
 
 class TestReplica final : public Machine {
  public:
-  explicit TestReplica(kv::testing::EngineKind kind, kv::ChangeFeed* feed = nullptr)
+  explicit TestReplica(kv::testing::EngineKind kind, kv::ChangeObserver* feed = nullptr)
       : kind_(kind), feed_(feed) {
     open();
   }
@@ -152,7 +152,7 @@ class TestReplica final : public Machine {
   }
 
   const kv::testing::EngineKind kind_;
-  kv::ChangeFeed* const feed_;
+  kv::ChangeObserver* const feed_;
   kv::testing::TempDir directory_;
   std::unique_ptr<kv::testing::FaultyDisk> disk_ = std::make_unique<kv::testing::FaultyDisk>();
   size_t buffer_bytes_ = kv::RocksOptions().store_buffer_bytes;

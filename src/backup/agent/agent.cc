@@ -1,4 +1,4 @@
-#include "backup/agent/follower.h"
+#include "backup/agent/agent.h"
 
 #include <absl/strings/str_cat.h>
 #include <boost/json/object.hpp>
@@ -21,10 +21,10 @@
 #include "client/problem.h"
 #include "env/unnamed_file.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 namespace {
 
-/// Once a follower has worked, any other error of its storage may be an outage: a proxy returns
+/// Once an agent has worked, any other error of its storage may be an outage: a proxy returns
 /// 404, a mount is disconnected, or credentials are being replaced.
 Status as_outage(const Status& error) {
   const StatusCode code = error.code();
@@ -46,13 +46,13 @@ backup::MaybeFailure begin_epoch_after(client::Client& client, const std::string
 
 }  // namespace
 
-struct Follower::Turn {
+struct Agent::Turn {
   std::shared_ptr<backup::Clients> clients;
   std::optional<Workplace> place{};
   std::optional<Recorder> recorder{};
 };
 
-Follower::Follower(MakeClients make_clients, storage::Storage& storage, FollowOptions options)
+Agent::Agent(MakeClients make_clients, storage::Storage& storage, FollowOptions options)
     : make_clients_(std::move(make_clients)),
       storage_(storage),
       options_(std::move(options)),
@@ -65,9 +65,9 @@ Follower::Follower(MakeClients make_clients, storage::Storage& storage, FollowOp
   MR_ASSERT(options_.groups_every_ns > 0);
 }
 
-Follower::~Follower() { finisher_->stop(); }
+Agent::~Agent() { finisher_->stop(); }
 
-backup::Failure Follower::run() {
+backup::Failure Agent::run() {
   env::Environment& env = clients_->environment();
   if (const auto file = env::create_unnamed_file(env, options_.temporary_directory); !file) {
     const MutexLock lock(mutex_);
@@ -86,14 +86,14 @@ backup::Failure Follower::run() {
   }
 }
 
-backup::Failure Follower::take_turn() {
+backup::Failure Agent::take_turn() {
   Identification found;
   backup::MaybeFailure failure = patiently(
       *clients_, [&] { return examine(/*has_turn=*/false, found); },
       [this] {
         if (!name_.empty()) reporter_.announce(name_);
       });
-  // No follower will ever use a name that was guessed for the location of another backup.
+  // No agent will ever use a name that was guessed for the location of another backup.
   if (failure && failure->status().code() == StatusCode::kConflict && !name_.empty() &&
       discard_unused_record(*client_, name_)) {
     options_.log("if health reports " + name_ + ", run multiraftctl backup forget " + name_);
@@ -135,9 +135,9 @@ backup::Failure Follower::take_turn() {
   return end;
 }
 
-backup::MaybeFailure Follower::patiently(const backup::Clients& clients,
-                                         absl::FunctionRef<backup::MaybeFailure()> step,
-                                         absl::FunctionRef<void()> on_failure) {
+backup::MaybeFailure Agent::patiently(const backup::Clients& clients,
+                                      absl::FunctionRef<backup::MaybeFailure()> step,
+                                      absl::FunctionRef<void()> on_failure) {
   Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
   for (bool is_first = true;; is_first = false) {
     backup::MaybeFailure failure = step();
@@ -151,7 +151,7 @@ backup::MaybeFailure Follower::patiently(const backup::Clients& clients,
   }
 }
 
-backup::MaybeFailure Follower::examine(bool has_turn, Identification& found) {
+backup::MaybeFailure Agent::examine(bool has_turn, Identification& found) {
   const Result<ClusterId> cluster = backup::ask_cluster(*client_);
   if (client::is_revoked_certificate(cluster.status())) {
     return Status(StatusCode::kInvalidArgument, cluster.status().message());
@@ -180,14 +180,14 @@ backup::MaybeFailure Follower::examine(bool has_turn, Identification& found) {
   return failure;
 }
 
-Status Follower::storage_error(const Status& error) const {
+Status Agent::storage_error(const Status& error) const {
   return has_begun_ ? as_outage(error) : error;
 }
 
 /// The address proves nothing, because each machine has its own name for a shared volume. A copy
 /// that lacks nothing takes the record over like a location that has moved, and it is then the
 /// original that falls behind and gets a new identity.
-backup::MaybeFailure Follower::acquire(const Identity& identity, std::function<void()> on_lost) {
+backup::MaybeFailure Agent::acquire(const Identity& identity, std::function<void()> on_lost) {
   constexpr int64_t kListingDelayNs = 3 * env::kSecond;
   env::Clock& clock = clients_->environment().clock();
   Backoff looks(env::kSecond, 60 * env::kSecond);
@@ -214,7 +214,7 @@ backup::MaybeFailure Follower::acquire(const Identity& identity, std::function<v
   return reporter_.acquire(name_, std::move(on_lost), inspect);
 }
 
-backup::MaybeFailure Follower::separate_copy(Identity identity, const Record& original) {
+backup::MaybeFailure Agent::separate_copy(Identity identity, const Record& original) {
   const Status again(StatusCode::kCancelled, "the location has a new identity");
   const auto segments = load_segments(storage_, identity.epoch);
   if (!segments) return storage_error(segments.status());
@@ -251,8 +251,8 @@ backup::MaybeFailure Follower::separate_copy(Identity identity, const Record& or
   return again;
 }
 
-/// Only the active follower writes the identity, so that two with different keys cannot both begin.
-backup::MaybeFailure Follower::claim(Identity& identity, std::optional<Lineage>& lineage) {
+/// Only the active agent writes the identity, so that two with different keys cannot both begin.
+backup::MaybeFailure Agent::claim(Identity& identity, std::optional<Lineage>& lineage) {
   Identification found;
   if (backup::MaybeFailure failure = examine(/*has_turn=*/true, found)) return failure;
   if (found.identity.name != name_) {
@@ -286,8 +286,8 @@ backup::MaybeFailure Follower::claim(Identity& identity, std::optional<Lineage>&
   return std::nullopt;
 }
 
-backup::MaybeFailure Follower::check_succession(const Segments& segments, const Record& record,
-                                                Identity& identity) {
+backup::MaybeFailure Agent::check_succession(const Segments& segments, const Record& record,
+                                             Identity& identity) {
   const Succession succession = judge_succession(segments, identity, record, options_.adopt_epoch);
   const std::string epoch = present_epoch(segments, identity);
   switch (succession) {
@@ -327,7 +327,7 @@ backup::MaybeFailure Follower::check_succession(const Segments& segments, const 
 
 /// With an id in it, 0.4.0 refuses the location, whose new directories it would not see. The id
 /// therefore waits until the cluster can no longer be downgraded.
-backup::MaybeFailure Follower::store_identity(Identity& identity) {
+backup::MaybeFailure Agent::store_identity(Identity& identity) {
   const Result<uint64_t> last_sequence = read_last_sequence(storage_);
   if (!last_sequence) return storage_error(last_sequence.status());
   const bool keeps_first_format =
@@ -345,7 +345,7 @@ backup::MaybeFailure Follower::store_identity(Identity& identity) {
   return storage_error(written);
 }
 
-std::shared_ptr<Follower::Turn> Follower::await_turn() {
+std::shared_ptr<Agent::Turn> Agent::await_turn() {
   constexpr int64_t kStartPatienceNs = 2 * env::kSecond;
   env::Clock& clock = clients_->environment().clock();
   for (const env::MonotonicTime end = clock.now() + kStartPatienceNs;;) {
@@ -358,7 +358,7 @@ std::shared_ptr<Follower::Turn> Follower::await_turn() {
   }
 }
 
-Status Follower::save_last_point_in_time(std::shared_ptr<Turn> turn) {
+Status Agent::save_last_point_in_time(std::shared_ptr<Turn> turn) {
   const std::shared_ptr<backup::Clients> clients = turn->clients;
   // A storage that hangs cannot be interrupted, so another thread does the work.
   finisher_->post([this, turn = std::move(turn)] {
@@ -380,7 +380,7 @@ Status Follower::save_last_point_in_time(std::shared_ptr<Turn> turn) {
       Status(StatusCode::kUnavailable, "the storage or the cluster has not responded in time"));
 }
 
-Status Follower::close() {
+Status Agent::close() {
   bool owes_last_point = false;
   {
     const MutexLock lock(mutex_);
@@ -408,4 +408,4 @@ Status Follower::close() {
   return saved;
 }
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

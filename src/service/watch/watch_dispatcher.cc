@@ -1,4 +1,4 @@
-#include "service/watch/watch_feed.h"
+#include "service/watch/watch_dispatcher.h"
 
 #include <algorithm>
 #include <tuple>
@@ -121,31 +121,31 @@ void GroupFeed::notify() {
   for (const std::shared_ptr<Audience>& audience : audiences_) audience->notify(closed());
 }
 
-std::shared_ptr<GroupFeed> WatchFeed::find(GroupId group) const {
+std::shared_ptr<GroupFeed> WatchDispatcher::find(GroupId group) const {
   const MutexLock lock(mutex_);
   const auto it = feeds_.find(group);
   return it == feeds_.end() ? nullptr : it->second;
 }
 
-bool WatchFeed::has_changes(GroupId group) const {
+bool WatchDispatcher::has_changes(GroupId group) const {
   const std::shared_ptr<GroupFeed> feed = find(group);
   return feed && feed->has_changes();
 }
 
-bool WatchFeed::is_watched(GroupId group) const {
+bool WatchDispatcher::is_watched(GroupId group) const {
   const std::shared_ptr<GroupFeed> feed = find(group);
   return feed && feed->has_listeners();
 }
 
-std::shared_ptr<GroupFeed> WatchFeed::open(GroupId group, kv::Revision applied) {
+std::shared_ptr<GroupFeed> WatchDispatcher::open(GroupId group, kv::Revision applied) {
   const MutexLock lock(mutex_);
   std::shared_ptr<GroupFeed>& feed = feeds_[group];
   if (!feed) feed = std::make_shared<GroupFeed>(budget_, applied);
   return feed;
 }
 
-void WatchFeed::committed(GroupId group, kv::Revision after, kv::Revision through,
-                          std::span<const kv::Change> changes) {
+void WatchDispatcher::committed(GroupId group, kv::Revision after, kv::Revision through,
+                                std::span<const kv::Change> changes) {
   const std::shared_ptr<GroupFeed> feed = open(group, after);
   ChangeHistory& history = feed->history();
   if (history.written_through() != after) {
@@ -164,15 +164,15 @@ void WatchFeed::committed(GroupId group, kv::Revision after, kv::Revision throug
   feed->notify();
 }
 
-void WatchFeed::replaced(GroupId group, kv::Revision at) {
+void WatchDispatcher::replaced(GroupId group, kv::Revision at) {
   const std::shared_ptr<GroupFeed> feed = find(group);
   if (!feed) return;
   feed->history().restart(at);
   feed->notify();
 }
 
-void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child,
-                        const kv::RangeDescriptor& born) {
+void WatchDispatcher::divided(GroupId group, kv::Revision after, GroupId child,
+                              const kv::RangeDescriptor& born) {
   const MutexLock lock(mutex_);
   // This is the parent's revision of the split, unless its log was shorter than a child's begins.
   const kv::Revision at = born.revision_at(kOffspringIndex);
@@ -181,14 +181,14 @@ void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child,
     origins_.erase(origins_.begin());
 }
 
-std::optional<WatchFeed::Origin> WatchFeed::origin_of(GroupId range) const {
+std::optional<WatchDispatcher::Origin> WatchDispatcher::origin_of(GroupId range) const {
   const MutexLock lock(mutex_);
   const auto found = origins_.find(range);
   return found == origins_.end() ? std::nullopt : std::optional(found->second);
 }
 
-void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,
-                         const kv::RangeDescriptor& frozen, kv::Revision at) {
+void WatchDispatcher::absorbed(GroupId group, kv::Revision after, GroupId other,
+                               const kv::RangeDescriptor& frozen, kv::Revision at) {
   open(group, after)->add_annex({frozen.start, at, other, frozen.frozen->at, at});
   std::shared_ptr<GroupFeed> former = find(other);
   const MutexLock lock(mutex_);
@@ -199,7 +199,7 @@ void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,
   absorbed_order_.pop_front();
 }
 
-std::shared_ptr<GroupFeed> WatchFeed::find_with_absorbed(GroupId range) const {
+std::shared_ptr<GroupFeed> WatchDispatcher::find_with_absorbed(GroupId range) const {
   if (std::shared_ptr<GroupFeed> feed = find(range)) return feed;
   const MutexLock lock(mutex_);
   const auto found = absorbed_.find(range);
@@ -208,9 +208,10 @@ std::shared_ptr<GroupFeed> WatchFeed::find_with_absorbed(GroupId range) const {
 
 // This goes back through the splits and merges that this node has applied. The registry could not
 // name them, because it learns of each one later than the replicas do, and then forgets it.
-std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std::string& start,
-                                                        const std::string& end,
-                                                        kv::Revision from) const {
+std::optional<WatchDispatcher::Lineage> WatchDispatcher::lineage_of(GroupId range,
+                                                                    const std::string& start,
+                                                                    const std::string& end,
+                                                                    kv::Revision from) const {
   Lineage lineage;
   size_t bytes = 0;
   Holders holders;
@@ -251,7 +252,7 @@ std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std
   return lineage;
 }
 
-void WatchFeed::closed(GroupId group) {
+void WatchDispatcher::closed(GroupId group) {
   std::shared_ptr<GroupFeed> feed;
   {
     const MutexLock lock(mutex_);

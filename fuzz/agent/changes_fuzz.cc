@@ -15,7 +15,7 @@ namespace {
 
 /// The changes, followed by whether the file is accepted.
 std::string parse_changes(std::string_view bytes, size_t part_bytes) {
-  continuous::ChangeFileParser parser;
+  agent::ChangeFileParser parser;
   std::string result;
   const auto take = [&](std::string_view key, std::string_view row) {
     result += encode_fields(key, row);

@@ -2,7 +2,7 @@
 // Shows upkeep the changes that are on their way from the engine to another feed.
 
 #include "base/range_groups.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "upkeep/range_meter.h"
 #include "upkeep/state_comparer.h"
 
@@ -10,10 +10,10 @@ namespace multiraft::upkeep {
 
 /// Counts the changes of ranges, reports installed snapshots to the comparer, and passes everything
 /// on to `next`. Only the changes that `next` wants are counted.
-class FeedTap final : public kv::ChangeFeed {
+class ChangeTap final : public kv::ChangeObserver {
  public:
   /// All must outlive this object.
-  FeedTap(RangeMeter& meter, StateComparer& comparer, kv::ChangeFeed& next)
+  ChangeTap(RangeMeter& meter, StateComparer& comparer, kv::ChangeObserver& next)
       : meter_(meter), comparer_(comparer), next_(next) {}
 
   bool wants(GroupId group) override { return next_.wants(group); }
@@ -42,7 +42,7 @@ class FeedTap final : public kv::ChangeFeed {
  private:
   RangeMeter& meter_;
   StateComparer& comparer_;
-  kv::ChangeFeed& next_;
+  kv::ChangeObserver& next_;
 };
 
 }  // namespace multiraft::upkeep

@@ -1,4 +1,4 @@
-#include "followers.h"
+#include "agents.h"
 
 #include <absl/strings/str_cat.h>
 
@@ -14,10 +14,10 @@ constexpr int64_t kRestartAfterRefusalNs = 30 * kSecond;
 
 }  // namespace
 
-FollowerService::FollowerService(Scene& scene, const Site& site, std::string name)
+AgentService::AgentService(Scene& scene, const Site& site, std::string name)
     : keep_ns(scene.settings.keep_ns), scene_(scene), site_(site), name_(std::move(name)) {}
 
-void FollowerService::run() {
+void AgentService::run() {
   for (int64_t pause_ns = random_ns(scene_.random, 0, 50 * env::kMillisecond);
        scene_.pause(pause_ns) && state_ == State::kRunning; pause_ns = kRestartNs) {
     if (scene_.now_ns() >= down_until_ns_) run_process();
@@ -26,7 +26,7 @@ void FollowerService::run() {
   scene_.scheduler.wake(&state_);
 }
 
-std::string FollowerService::command_line() const {
+std::string AgentService::command_line() const {
   const Settings& settings = scene_.settings;
   std::string line = "backup follow " + Tool::words_for(*site_.location) + " --allow-short-keep";
   for (const auto& [option, duration_ns] :
@@ -39,7 +39,7 @@ std::string FollowerService::command_line() const {
   return adopted_epoch.empty() ? line : line + " --adopt-epoch " + adopted_epoch;
 }
 
-void FollowerService::run_process() {
+void AgentService::run_process() {
   Tool tool(scene_, site_, name_, machine);
   tool_ = &tool;
   id_.clear();
@@ -60,28 +60,28 @@ void FollowerService::run_process() {
   down_until_ns_ = std::max(down_until_ns_, scene_.now_ns() + kRestartAfterRefusalNs);
 }
 
-std::string FollowerService::holder_of_turn() const {
+std::string AgentService::holder_of_turn() const {
   const registry::BackupTable& records = *site_.cluster->view().backups();
   return records.empty() ? "" : records.front().follower;
 }
 
-void FollowerService::kill(int64_t downtime_ns) {
+void AgentService::kill(int64_t downtime_ns) {
   down_until_ns_ = scene_.now_ns() + downtime_ns;
   if (tool_ != nullptr) tool_->kill();
 }
 
-void FollowerService::terminate(int64_t downtime_ns) {
+void AgentService::terminate(int64_t downtime_ns) {
   down_until_ns_ = scene_.now_ns() + downtime_ns;
   if (tool_ == nullptr) return;
   if (!terminated_ns_ && !id_.empty() && holder_of_turn() == id_) terminated_ns_ = scene_.now_ns();
   tool_->terminate();
 }
 
-void FollowerService::suspend(int64_t duration_ns) {
+void AgentService::suspend(int64_t duration_ns) {
   if (tool_ != nullptr) tool_->suspend(duration_ns);
 }
 
-void FollowerService::remove() {
+void AgentService::remove() {
   if (state_ == State::kRunning) state_ = State::kRemoving;
   kill(0);
   while (state_ != State::kEnded) scene_.scheduler.wait(&state_);

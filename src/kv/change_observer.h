@@ -1,5 +1,5 @@
 #pragma once
-// How watchers learn of changes: the engines call a ChangeFeed after each commit.
+// How watchers learn of changes: the engines call a ChangeObserver after each commit.
 
 #include <cstdint>
 #include <span>
@@ -29,9 +29,9 @@ struct Change {
 ///
 /// All calls about a group come on its worker's thread, except replaced(). None may block. Nothing
 /// is collected for groups that are not wanted, or if an engine has no feed.
-class ChangeFeed {
+class ChangeObserver {
  public:
-  virtual ~ChangeFeed() = default;
+  virtual ~ChangeObserver() = default;
 
   /// Called before the first command of a commit is applied. Must be cheap.
   virtual bool wants(GroupId group) = 0;

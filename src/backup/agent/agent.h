@@ -18,35 +18,35 @@
 #include "backup/storage/storage.h"
 #include "base/mutex.h"
 
-namespace multiraft::continuous {
+namespace multiraft::agent {
 
 struct Identification;
 struct Segment;
 
-/// How long Follower::close() waits for the last restore point.
+/// How long Agent::close() waits for the last restore point.
 inline constexpr int64_t kLastPointPatienceNs = 15 * env::kSecond;
 
 /// It keeps no state besides the location, so it may be killed at any moment and started anywhere.
-class Follower {
+class Agent {
  public:
   using MakeClients = std::function<std::unique_ptr<backup::Clients>()>;
 
   /// `storage` outlives it.
-  Follower(MakeClients make_clients, storage::Storage& storage, FollowOptions options);
-  ~Follower();
+  Agent(MakeClients make_clients, storage::Storage& storage, FollowOptions options);
+  ~Agent();
 
   /// Blocks until a failure that waiting cannot cure, or until close(). Stands by while another
-  /// follower is active. Once it has begun, it waits through every failure of the storage.
+  /// agent is active. Once it has begun, it waits through every failure of the storage.
   backup::Failure run();
   /// For a process that is ending. Saves a last restore point, and gives back the snapshot and the
-  /// turn. Fails unless that point was saved, or is another follower's task. After the end of run()
+  /// turn. Fails unless that point was saved, or is another agent's task. After the end of run()
   /// or another close(), it saves nothing and succeeds. Any thread.
   Status close();
 
  private:
   struct Turn;
 
-  /// Waits a moment for a follower that is only just starting. Null if it has no turn then.
+  /// Waits a moment for an agent that is only just starting. Null if it has no turn then.
   std::shared_ptr<Turn> await_turn();
   Status save_last_point_in_time(std::shared_ptr<Turn> turn);
   /// Returns kCancelled if the turn has ended, and another one may follow.
@@ -91,4 +91,4 @@ class Follower {
   const std::unique_ptr<env::Executor> finisher_;
 };
 
-}  // namespace multiraft::continuous
+}  // namespace multiraft::agent

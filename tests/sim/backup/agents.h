@@ -11,9 +11,9 @@
 namespace multiraft::backup_sim {
 
 /// Starts the command again whenever it has ended, as systemd does.
-class FollowerService {
+class AgentService {
  public:
-  FollowerService(Scene& scene, const Site& site, std::string name);
+  AgentService(Scene& scene, const Site& site, std::string name);
 
   /// Blocks until the scene is over or the service is removed, and its last process has ended.
   void run();

@@ -18,7 +18,7 @@
 
 #include "base/mutex.h"
 #include "env/executor.h"
-#include "kv/change_feed.h"
+#include "kv/change_observer.h"
 #include "multiraft/types.h"
 #include "service/watch/change_history.h"
 
@@ -100,9 +100,9 @@ struct HistoryPiece {
 };
 
 /// The feeds of all groups of a node. Thread-safe; must outlive the engines.
-class WatchFeed final : public kv::ChangeFeed {
+class WatchDispatcher final : public kv::ChangeObserver {
  public:
-  explicit WatchFeed(HistoryLimits limits = {})
+  explicit WatchDispatcher(HistoryLimits limits = {})
       : budget_(std::make_shared<HistoryBudget>(limits)) {}
 
   /// Records all groups, because any of them may be watched from an earlier index.

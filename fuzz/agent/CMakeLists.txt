@@ -1,0 +1,2 @@
+mr_fuzz(agent_changes changes_fuzz.cc mr_agent)
+mr_fuzz(agent_layout layout_fuzz.cc mr_agent)
