@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "multiraft/key_span.h"
 #include "multiraft/key_value_store.h"
 #include "multiraft/node_host.h"
 #include "multiraft/status.h"
@@ -30,17 +31,6 @@ namespace library {
 class KeyspaceGate;
 class TransactionCalls;
 }  // namespace library
-
-/// The keys in [start, end), in byte order. An empty `end` means no upper bound.
-struct KeySpan {
-  std::string start{};
-  std::string end{};
-
-  /// All keys that begin with `prefix`.
-  static KeySpan with_prefix(std::string_view prefix);
-  /// The keys of this span from `key` on, which must be below its end.
-  KeySpan from(std::string_view key) const;
-};
 
 struct KeyWriteOptions {
   /// Writes only if the last write of the key has this revision, or, for 0, if the key does not

@@ -9,17 +9,9 @@
 
 #include "base/assert.h"
 #include "base/prng.h"
+#include "base/span.h"
 
 namespace multiraft {
-
-/// The keys in [start, end). An empty `end` is the end of all keys.
-struct Span {
-  std::string_view start;
-  std::string_view end;
-
-  bool ends_after(std::string_view key) const { return end.empty() || key < end; }
-  bool contains(std::string_view key) const { return start <= key && ends_after(key); }
-};
 
 /// A treap by start, whose nodes know the furthest end below them. Changes take logarithmic time,
 /// and so does a search for each item that it finds. The bytes of a span must stay while it is
@@ -63,7 +55,7 @@ class SpanIndex {
     void update() {
       furthest = span;
       for (const Node* child : {left.get(), right.get()}) {
-        if (child != nullptr && !furthest.end.empty() && child->furthest.ends_after(furthest.end)) {
+        if (child != nullptr && ends_before(furthest.end, child->furthest.end)) {
           furthest = child->furthest;
         }
       }

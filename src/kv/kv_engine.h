@@ -15,6 +15,7 @@
 
 #include "base/footprint.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/change_observer.h"
 #include "kv/outcome.h"
 #include "kv/pins/history_reads.h"
@@ -96,8 +97,7 @@ struct ScanPage {
   std::optional<std::string> next;
 };
 
-/// The first key after all keys with this prefix, to be used as `end`; empty if there is none.
-std::string prefix_end(std::string_view prefix);
+using multiraft::prefix_end;
 
 /// A key and its expiry time.
 struct ExpiredKey {

@@ -123,14 +123,6 @@ Result<KeyTransactionResult> TransactionCalls::commit(const kv::Transaction& tra
 
 }  // namespace library
 
-KeySpan KeySpan::with_prefix(std::string_view prefix) {
-  return {std::string(prefix), kv::prefix_end(prefix)};
-}
-
-KeySpan KeySpan::from(std::string_view key) const {
-  return {std::max(start, std::string(key)), end};
-}
-
 Keyspace::Keyspace(NodeHost& host) {
   if (auto* embedded = dynamic_cast<library::HasKeyspace*>(&host))
     gate_ = embedded->keyspace_gate();

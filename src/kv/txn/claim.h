@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/span.h"
 #include "kv/command.h"
 
 namespace multiraft::kv {
@@ -20,8 +21,7 @@ constexpr LockMode last_of(LockMode) { return LockMode::kWrite; }
 
 constexpr bool are_compatible(LockMode a, LockMode b) { return a == b && a != LockMode::kWrite; }
 
-/// The first key after this one.
-inline std::string key_after(std::string_view key) { return std::string(key) + '\0'; }
+using multiraft::key_after;
 /// The highest valid key below this end of a span.
 std::string key_before(std::string_view end);
 
