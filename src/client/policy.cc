@@ -22,12 +22,6 @@ bool holds_for_all_attempts(const Refusal& refusal, bool was_not_applied) {
          refusal.code == "overflow";
 }
 
-bool is_temporary(const Refusal& refusal) {
-  const int status = refusal.status;
-  if (status == 507 || refusal.code == "idempotency_key_expired") return false;
-  return status >= 500 || status == 408 || status == 421 || status == 429;
-}
-
 int64_t retry_after_ns(std::string_view text) {
   int64_t seconds = 0;
   for (const char c : text) {
@@ -38,6 +32,11 @@ int64_t retry_after_ns(std::string_view text) {
 }
 
 }  // namespace
+
+bool is_temporary(int status, std::string_view code) {
+  if (status == 507 || code == "idempotency_key_expired") return false;
+  return status >= 500 || status == 408 || status == 421 || status == 429;
+}
 
 bool is_not_applied(int status, std::string_view code, std::string_view outcome) {
   if (code.empty()) return false;
@@ -55,7 +54,7 @@ Reaction on_refusal(const Refusal& refusal) {
   if (holds_for_all_attempts(refusal, was_not_applied)) return {Action::kEnd, is_in_doubt};
   const bool is_safe =
       !refusal.is_write || was_not_applied || (is_in_doubt && refusal.may_retry_in_doubt);
-  if (refusal.may_retry && is_safe && is_temporary(refusal)) {
+  if (refusal.may_retry && is_safe && is_temporary(status, refusal.code)) {
     // Behind a load balancer, only a new connection can lead to another node. After a 429, it would
     // add to the load.
     return {Action::kRetry, is_in_doubt, status != 429};

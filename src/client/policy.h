@@ -40,6 +40,8 @@ struct Reaction {
 
 /// Also takes a successful response, which ends the call.
 Reaction on_refusal(const Refusal& refusal);
+/// True if the same request may be served later, or by another node.
+bool is_temporary(int status, std::string_view code);
 /// True if a node says that it has not applied the request.
 bool is_not_applied(int status, std::string_view code, std::string_view outcome);
 

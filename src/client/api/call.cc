@@ -1,0 +1,36 @@
+#include "client/api/call.h"
+
+#include <boost/json/serialize.hpp>
+
+namespace multiraft::client_api {
+
+client::Request make_request(std::string method, std::string target, const json::value& body) {
+  if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
+  return {std::move(method), std::move(target), {}, json::serialize(body), "application/json"};
+}
+
+std::string segment(std::string_view name) { return "/" + client::percent_encode(name); }
+
+MaybeFailure read_document(const Result<client::Response>& response, const Shape& shape,
+                           json::value& document) {
+  // Nodes send no HTML pages. A proxy does, for example to ask for a password.
+  if (!response || response->status / 100 != 2 ||
+      response->field("Content-Type").starts_with("text/html")) {
+    return MaybeFailure(std::in_place, response);
+  }
+  document = responses::parse_json(response->body);
+  if (shape.what.empty()) return std::nullopt;
+  const json::object* object = document.if_object();
+  if (object != nullptr && (shape.field.empty() || object->contains(shape.field))) {
+    return std::nullopt;
+  }
+  document = nullptr;
+  const std::string fault =
+      responses::has_too_many_values(response->body)
+          ? " is too large: a JSON document has at most " +
+                std::to_string(responses::kJsonValuesMax) + " names and values"
+          : " is not " + std::string(shape.what) + "; check the endpoint and any proxy before it";
+  return Status(StatusCode::kInternal, "the response from " + response->endpoint + fault);
+}
+
+}  // namespace multiraft::client_api

@@ -1,0 +1,116 @@
+#pragma once
+// The function of a route returns a Call: its request, and the type of its response.
+//
+//   const Reply<responses::Group> group = send(client, get_group("7"));
+//   if (!group) return group.status();
+//   use(group->members);
+
+#include <boost/json/value.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "client/api/failure.h"
+#include "multiraft/client.h"
+#include "responses/reader.h"
+
+namespace multiraft::client_api {
+
+namespace json = boost::json;
+
+/// The response of a route whose body is empty, is not JSON, or does not matter.
+struct NoFields {
+  static void fields(auto&, auto&) {}
+};
+
+/// What a successful response must look like. Anything else comes from a proxy.
+struct Shape {
+  std::string_view what{};   ///< For the error: "a list of nodes". Empty: any body will do.
+  std::string_view field{};  ///< A field that the document always has. May be empty.
+};
+
+template <class Response = NoFields>
+struct Call {
+  client::Request request;
+  Shape shape{};
+
+  /// The client returns the first response, even if it asks to come back later.
+  Call once() && {
+    request.retry = false;
+    return std::move(*this);
+  }
+  Call with_header(std::string name, std::string value) && {
+    request.fields.push_back({std::move(name), std::move(value)});
+    return std::move(*this);
+  }
+  /// Percent-encodes `value`, and adds nothing if it is empty.
+  Call with_parameter(std::string_view name, std::string_view value) && {
+    if (value.empty()) return std::move(*this);
+    request.target += request.target.find('?') == std::string::npos ? '?' : '&';
+    request.target.append(name).append("=").append(client::percent_encode(value));
+    return std::move(*this);
+  }
+};
+
+/// The request has no body if `body` is null.
+client::Request make_request(std::string method, std::string target,
+                             const json::value& body = nullptr);
+/// "/a%2Fb" for "a/b".
+std::string segment(std::string_view name);
+
+/// Fails unless the status is 2xx and the body has that shape. Parses the body into `document`.
+MaybeFailure read_document(const Result<client::Response>& response, const Shape& shape,
+                           json::value& document);
+
+/// The struct of a successful response, or the failure.
+template <class Response = NoFields>
+class [[nodiscard]] Reply {
+ public:
+  Reply(Result<client::Response> response, const Shape& shape) {
+    failure_ = read_document(response, shape, document_);
+    if (failure_) return;
+    value_ = responses::from_json<Response>(document_);
+    response_ = std::move(*response);
+  }
+
+  explicit operator bool() const { return !failure_; }
+  const MaybeFailure& failure() const { return failure_; }
+  /// As status_of().
+  Status status() const { return failure_ ? status_of(*failure_) : Status::ok(); }
+
+  // -- These are empty after a failure.
+  Response& operator*() { return value_; }
+  const Response& operator*() const { return value_; }
+  Response* operator->() { return &value_; }
+  const Response* operator->() const { return &value_; }
+  /// The whole body, with the fields that the struct does not know.
+  const json::value& document() const { return document_; }
+  const client::Response& response() const { return response_; }
+
+ private:
+  MaybeFailure failure_;
+  Response value_{};
+  json::value document_;
+  client::Response response_;
+};
+
+template <class Response>
+Reply<Response> send(client::Client& client, Call<Response> call) {
+  return {client.call(std::move(call.request)), call.shape};
+}
+
+/// Calls `visit` with each page of a list, until a request fails.
+template <class Page>
+MaybeFailure for_each_page(client::Client& client, const Call<Page>& first, const auto& visit) {
+  std::string token;
+  do {
+    Reply<Page> page = send(client, Call<Page>(first).with_parameter("page_token", token));
+    if (!page) return page.failure();
+    token = page->next_page_token.value_or("");
+    visit(*page);
+  } while (!token.empty());
+  return std::nullopt;
+}
+
+}  // namespace multiraft::client_api
