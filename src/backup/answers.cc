@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backup/key_span.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "client/problem.h"
 #include "kv/txn/step.h"
 #include "responses/cluster.h"

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/targets.h"
 
 namespace multiraft::backup {

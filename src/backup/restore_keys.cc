@@ -7,7 +7,7 @@
 #include "backup/lock_value.h"
 #include "backup/restore.h"
 #include "backup/workers.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "kv/stored_value.h"
 

@@ -14,7 +14,7 @@
 #include "backup/answers.h"
 #include "backup/restore.h"
 #include "base/base64.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/returned_rights.h"
 #include "responses/reader.h"
 

@@ -11,7 +11,7 @@
 #include "backup/cut_renewer.h"
 #include "backup/range_saver.h"
 #include "backup/workers.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/types.h"
 #include "registry/view.h"
 

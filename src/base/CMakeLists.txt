@@ -1,6 +1,6 @@
 mr_module(base
   PUBLIC assert.h backoff.h bytes.h cluster_version.h commit.h counter.h coverage.h crc32c.h
-         drain_pace.h field_codec.h footprint.h
+         drain_pace.h feature.h field_codec.h footprint.h
          histogram.h latency_buckets.h lifetime.h limits.h memory_budget.h mutex.h prng.h
          progress.h returned_rights.h small_limits.h span.h span_index.h typed_duration.h
          range_groups.h reuse.h sorted_ids.h task.h typed_text.h version_range.h worker_budgets.h

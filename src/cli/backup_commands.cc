@@ -11,7 +11,7 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "cli/backup_record_commands.h"

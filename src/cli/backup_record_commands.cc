@@ -14,7 +14,7 @@
 #include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "backup/retrying_client.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "responses/backups.h"
 #include "responses/reader.h"

@@ -112,7 +112,6 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
   } else if (const auto* measured = std::get_if<RangeStatsQuery>(&request)) {
     std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));
-    if (!may_send_footprints(context_.view()->cluster_version())) stats->footprint.reset();
     respond(StatusCode::kOk, encode(*stats));
   } else if (std::get_if<FlushHint>(&request)) {
     flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/txn/questions.h"
 
 namespace multiraft::keyspace {

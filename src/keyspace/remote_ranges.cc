@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "kv/command_format.h"
 #include "kv/fence_command.h"

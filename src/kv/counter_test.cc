@@ -6,7 +6,6 @@
 
 #include <string>
 
-#include "base/cluster_version.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/txn/step.h"
 
@@ -34,7 +33,7 @@ TEST(Counter, Encoding_IsFixed_AndNotValidUnderTheOlderKinds) {
   std::string step(
       encode_step({.kind = Step::Kind::kBegin, .id = {"k", {}}, .part = transaction}).view());
   for (const std::string& command : {bytes, step}) {
-    EXPECT_EQ(version_needed(command), version_of(Feature::kCounters));
+    EXPECT_EQ(version_needed(command), 4U);
     EXPECT_TRUE(grows(command));
   }
   bytes[1] = static_cast<char>(CommandKind::kTransaction);

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/idempotency_horizon.h"
@@ -32,7 +31,7 @@ TEST(Stamp, Bytes_AreGolden_AndTheFingerprintIgnoresThem) {
   EXPECT_EQ(stamp_of(stamped), stamp);
   EXPECT_EQ(with_stamp(with_stamp(plain, {}), stamp).view(), stamped.view());
   EXPECT_EQ(fingerprint_of(stamped), crc64(plain));
-  EXPECT_EQ(version_needed(stamped), version_of(Feature::kStamps));
+  EXPECT_EQ(version_needed(stamped), 4U);
   EXPECT_TRUE(grows(stamped));
 }
 
@@ -246,7 +245,7 @@ TEST_P(StampedKeys, RisingLoad_GivesADeletedKeyAHigherEtag_Once) {
   run("k", encode_delete("k"));
   const SharedBytes piece = with_stamp(stamped_piece(1'000, "k"), {WallTime(), kRisingLoadBit});
   EXPECT_TRUE(piece.view().ends_with(std::string("\2\0\0\0\0\0\0\0\0", 9)));
-  EXPECT_EQ(version_needed(piece), version_of(Feature::kRisingLoads));
+  EXPECT_EQ(version_needed(piece), 7U);
   const Revision loaded = run("k", piece).revision;
   EXPECT_GT(loaded, written);
   ASSERT_EQ(run("k", piece).code, ResultCode::kApplied);

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/stored_value.h"
@@ -47,7 +46,7 @@ TEST(WriteFenceFormats, Bytes_AreGolden) {
                                                                    "00"
                                                                    "0000000000000000");
   EXPECT_EQ(decode_fence_command(bytes), command);
-  EXPECT_EQ(version_needed(bytes), version_of(Feature::kWriteFences));
+  EXPECT_EQ(version_needed(bytes), 7U);
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(decode_fence_command(bytes.view().substr(0, size))) << size;
   }

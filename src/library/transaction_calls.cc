@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 
 namespace multiraft::library {
 

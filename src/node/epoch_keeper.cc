@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 
 namespace multiraft::node {
 namespace {

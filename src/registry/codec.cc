@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
@@ -33,6 +34,16 @@ bool has_labels(const NodeRecord& node) { return !node.labels.all().empty(); }
 bool has_backup_users(const RegistryView& view) {
   return std::ranges::any_of(view.users()->users(),
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
+}
+
+/// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
+/// of 0.5.0 compute the version themselves, and do not count the marks.
+bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
+  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
+  std::string bytes;
+  ByteWriter out(bytes);
+  marks.write(out);
+  return bytes.find_first_not_of('\0') != std::string::npos;
 }
 
 /// True if this field is not zero in some group.

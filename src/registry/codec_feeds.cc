@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/field_codec.h"
 #include "registry/codec.h"
 

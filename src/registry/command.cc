@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/field_codec.h"
 #include "registry/targets.h"
 

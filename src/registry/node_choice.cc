@@ -4,7 +4,7 @@
 #include <tuple>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "registry/rules.h"
 

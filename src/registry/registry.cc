@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
@@ -477,7 +477,7 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
   const bool voter = member->voter;
   // Losing its last range does not remove a node from the cluster; only explicit groups count.
   // Neither does losing the replica of a replaced disk, whose successor is a member by then.
-  const bool has_successor = has_feature(view_->cluster_version(), Feature::kGrowingGroups) &&
+  const bool has_successor = has_feature(view_->cluster_version(), Feature::kReplacedDisks) &&
                              found->member_on(c.replica.node()) != nullptr;
   const bool node_stays = member->node_stays || found->range || has_successor;
   if (wanted_again && !serials_left(1)) return serials_used_up();

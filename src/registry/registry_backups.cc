@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/utf8.h"
 #include "registry/backup.h"
 #include "registry/registry.h"

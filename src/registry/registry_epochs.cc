@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/epoch.h"
 #include "registry/registry.h"
 #include "registry/rules.h"

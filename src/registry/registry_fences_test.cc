@@ -70,7 +70,7 @@ TEST_F(RegistryFences, LostKeys_AreJoined_AndOpenedOnlyWhereAnEarlierBackupIsRes
 TEST_F(RegistryFences, LostKeys_CannotBeTakenOver_AndOutlastAnAbandonedRestore) {
   const RegistryCommand gap = FillGap{"m", "", {}, 0, {}, {NodeId(1)}, /*emptied_ms=*/100};
   EXPECT_EQ(*decode_command(encode_command(gap)), gap);
-  EXPECT_EQ(version_needed(gap), version_of(Feature::kAcceptedLosses));
+  EXPECT_EQ(version_needed(gap), 7U);
   ASSERT_TRUE(apply_(gap).is_ok());
   id_ = apply_.view().fences().held_by(kLossHolder)->id;
   EXPECT_EQ(step(Step::kChange, "other", FencePhase::kAll, "lost-keys"),

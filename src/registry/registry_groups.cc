@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "registry/registry.h"

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 

@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "base/cluster_version.h"
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
 
@@ -91,7 +90,7 @@ TEST_F(RegistryKeys, CommandsAndTable_HaveTheDocumentedBytes) {
   const auto fields_of = [](const RegistryCommand& command) {
     const SharedBytes bytes = encode_command(command);
     EXPECT_EQ(*decode_command(bytes.view()), command);
-    EXPECT_EQ(version_needed(command), version_of(Feature::kRevocations));
+    EXPECT_EQ(version_needed(command), 4U);
     return auth::to_hex(bytes.view().substr(2));
   };
   EXPECT_EQ(fields_of(RevokeKey{{"a", "b"}}), "01000000610100000062");

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "registry/registry.h"
 #include "registry/rules.h"

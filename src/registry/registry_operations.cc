@@ -5,8 +5,8 @@
 #include <tuple>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "registry/node_choice.h"
 #include "registry/registry.h"

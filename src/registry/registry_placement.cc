@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "registry/node_choice.h"

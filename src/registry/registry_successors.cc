@@ -4,8 +4,8 @@
 #include <map>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"

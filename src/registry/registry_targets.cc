@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 #include "registry/single_voter.h"

@@ -1,6 +1,6 @@
 // The version of the cluster (docs/adr/0016-the-cluster-version.md).
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 

@@ -1,11 +1,8 @@
 #pragma once
 // What the registry in a backup keeps of epochs, recoveries and lost keys.
 
-#include <string>
 #include <vector>
 
-#include "base/bytes.h"
-#include "base/cluster_version.h"
 #include "registry/view.h"
 
 namespace multiraft::registry {
@@ -20,16 +17,6 @@ inline FenceTable losses_of(const RegistryView& view) {
 
 inline bool has_history_to_save(const RegistryView& view) {
   return view.epoch() != Epoch() || view.fences().loss_count() > 0;
-}
-
-/// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
-/// of 0.5.0 compute the version themselves, and do not count the marks.
-inline bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
-  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
-  std::string bytes;
-  ByteWriter out(bytes);
-  marks.write(out);
-  return bytes.find_first_not_of('\0') != std::string::npos;
 }
 
 }  // namespace multiraft::registry

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/rules.h"
 #include "registry/successors.h"
 #include "registry/targets.h"

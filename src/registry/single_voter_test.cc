@@ -5,7 +5,6 @@
 
 #include <string>
 
-#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "registry/codec.h"
 #include "registry/rules.h"
@@ -181,7 +180,7 @@ TEST_F(SingleVoter, Bytes_AreGolden_AndSnapshotsAndBackupsHaveTheMark) {
   const std::string plain(encode_command(named).view());
   EXPECT_EQ(encode_command(command).view(), plain + "\0\1"s);  // No format, and the mark.
   EXPECT_TRUE(*decode_command(encode_command(command).view()) == command);
-  EXPECT_EQ(version_needed(command), version_of(Feature::kGrowingGroups));
+  EXPECT_EQ(version_needed(command), 7U);
   run(command);
   using Purpose = RegistryWriter::Purpose;
   for (const Purpose purpose : {Purpose::kSnapshot, Purpose::kBackup}) {

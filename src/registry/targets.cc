@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/command.h"
 #include "registry/single_voter.h"
 

@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
@@ -129,7 +128,7 @@ TEST_F(Targets, MoreThanThreeVoters_AreExpectedOnlyWhileThereAreNodes) {
 TEST_F(Targets, NewGroup_CanHaveAHigherOne) {
   start(3);
   const RegistryCommand command = CreateGroups{{{GroupId(8), {{NodeId(1)}}, {}, 3}}};
-  EXPECT_EQ(version_needed(command), version_of(Feature::kVoterTargets));
+  EXPECT_EQ(version_needed(command), 4U);
   EXPECT_TRUE(*decode_command(encode_command(command).view()) == command);
   run(command);
   EXPECT_EQ(target(8), 3u);

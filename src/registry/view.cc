@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/sorted_ids.h"
 #include "registry/rules.h"
 
@@ -62,6 +62,11 @@ RegistryView::RegistryView()
       counts_(std::make_shared<const CountsByNode>()) {
   buckets_.fill(std::make_shared<const Bucket>());
   set_rules({});
+}
+
+bool RegistryView::is_unused() const {
+  return has_feature(cluster_version_, Feature::kRisingLoads) && !is_written_ &&
+         restorations() == 0;
 }
 
 const NodeRecord* RegistryView::node(NodeId id) const {

@@ -117,10 +117,7 @@ class RegistryView {
   const Epoch& epoch() const { return epoch_; }
   /// True if the cluster has never stored a key, and so has issued no ETag. That is unknown, and
   /// false, for a cluster that was created before version 7 or has lost its registry.
-  bool is_unused() const {
-    return has_feature(cluster_version_, Feature::kRisingLoads) && !is_written_ &&
-           restorations() == 0;
-  }
+  bool is_unused() const;
   const FenceTable& fences() const { return *fences_; }
 
   const OperationTable& operations() const { return operations_; }

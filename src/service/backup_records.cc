@@ -5,7 +5,7 @@
 #include <variant>
 #include <vector>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "service/health/backup_health.h"
 #include "service/node_administration.h"

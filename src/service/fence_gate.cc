@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "kv/fence_command.h"
 #include "kv/reader_of.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "service/node_administration.h"
 #include "service/node_service.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/range_stats_query.h"

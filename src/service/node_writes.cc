@@ -6,6 +6,7 @@
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/upgrade_advice.h"
 #include "kv/command.h"

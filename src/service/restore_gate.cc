@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/refill.h"

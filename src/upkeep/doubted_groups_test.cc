@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/cluster_version.h"
 #include "registry/testing/commands.h"
 #include "upkeep/verdict.h"
 
@@ -19,7 +18,7 @@ class DoubtedGroupsTest : public ::testing::Test {
     apply_(registry::testing::create(2, {1, 2, 3}));
     apply_.settle_all();
     apply_(registry::UpdateNode{NodeId(1), registry::testing::uuid_of(1), "a:1", "a:2"});
-    ASSERT_TRUE(apply_(registry::RaiseClusterVersion{version_of(Feature::kComparisons)}).changed);
+    ASSERT_TRUE(apply_(registry::RaiseClusterVersion{3U}).changed);
   }
   std::vector<GroupId> due_at(int64_t seconds) {
     return doubted_.due(apply_.view(), env::MonotonicTime{seconds * env::kSecond});

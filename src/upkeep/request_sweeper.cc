@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/request_retention.h"

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "host/testing/sim_hosts.h"
 #include "kv/command.h"
@@ -55,7 +54,7 @@ class RequestSweeperTest : public ::testing::Test {
     if (name == "retention milliseconds") return kRetentionNs / env::kMillisecond;
     return name == "swept idempotency keys" ? 2 : usual;
   }};
-  uint64_t cluster_version_ = version_of(Feature::kIdleForgetting);
+  uint64_t cluster_version_ = 6U;
   bool is_space_short_ = false;
   Hosts hosts_{1};
   std::vector<std::unique_ptr<RequestSweeper>> sweepers_;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "registry/command.h"

@@ -1,4 +1,4 @@
-"""The manual and the code agree with src/base/cluster_version.h."""
+"""The manual and the code agree with src/base/cluster_version.h and feature.h."""
 
 import pathlib
 import re
@@ -8,7 +8,8 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADER = (ROOT / "src/base/cluster_version.h").read_text()
 VERSIONS = {int(number): name for number, name in re.findall(r'\{(\d+), "([^"]+)"\}', HEADER)}
-FEATURES = {name: int(number) for name, number in re.findall(r"^  (k\w+) = (\d+),", HEADER, re.M)}
+LIST = (ROOT / "src/base/feature.h").read_text()
+FEATURES = {name: int(number) for name, number in re.findall(r"^  (k\w+) = (\d+),", LIST, re.M)}
 # Only this code runs below the minimum version for serving, or talks to a server that does.
 BELOW_MINIMUM = (
     # State machines and their formats replay old logs.
@@ -58,6 +59,12 @@ def test_Features_AreUsed_ButNotCheckedWhereTheyAreCertain() -> None:
                 needless.append(f"{name}: {feature}")
     assert not needless, "every cluster that serves has these features, so delete the checks"
     assert not set(FEATURES) - used, "delete these features from the table"
+
+
+def test_Features_AreIncludedByNoHeader() -> None:
+    headers = (ROOT / "src").rglob("*.h")
+    including = [str(path) for path in headers if '#include "base/feature.h"' in path.read_text()]
+    assert not including, "a new feature would recompile all their users; move the gate to a source"
 
 
 def test_Manual_ListsEachClusterVersion() -> None:

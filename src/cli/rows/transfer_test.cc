@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/crc32c.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/testing/scratch.h"
 #include "cli/command_line.h"

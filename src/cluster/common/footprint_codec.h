@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "base/cluster_version.h"
 #include "base/field_codec.h"
 #include "base/footprint.h"
 
@@ -13,11 +12,6 @@ namespace multiraft::cluster {
 
 /// More than any range has, and little enough that sums over all ranges do not overflow.
 inline constexpr uint64_t kMeasurementMax = uint64_t{1} << 46;
-
-/// True if every node can read footprints, which came with the same version as this feature.
-constexpr bool may_send_footprints(uint64_t cluster_version) {
-  return has_feature(cluster_version, Feature::kIdleForgetting);
-}
 
 /// The size of the data is left out, because the message has it already.
 template <class Io, MaybeConst<Footprint> F>

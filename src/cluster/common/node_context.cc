@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 
 namespace multiraft::cluster {

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/lifecycle/trust_link.h"

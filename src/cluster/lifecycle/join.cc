@@ -5,6 +5,7 @@
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/small_limits.h"
 #include "cluster/common/ask.h"
 #include "env/host_text.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "cluster/lifecycle/version_hold.h"
 #include "nodes/node_table.h"
 

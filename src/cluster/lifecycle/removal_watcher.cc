@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"
 #include "env/peer.h"

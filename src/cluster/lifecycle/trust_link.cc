@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/roll_call.h"
 

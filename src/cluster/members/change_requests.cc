@@ -5,6 +5,7 @@
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"

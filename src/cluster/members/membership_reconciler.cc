@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/small_limits.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"

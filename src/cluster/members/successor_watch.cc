@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "registry/registry.h"
 
 namespace multiraft::cluster {

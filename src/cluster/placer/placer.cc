@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "cluster/placer/placement_commands.h"
 #include "registry/single_voter.h"
 #include "registry/targets.h"

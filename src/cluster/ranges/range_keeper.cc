@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "cluster/common/local_range.h"
 #include "kv/command.h"

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/ask.h"

@@ -18,8 +18,8 @@
 
 #include "base/assert.h"
 #include "base/checked_state.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"

@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 
 namespace multiraft::cluster {

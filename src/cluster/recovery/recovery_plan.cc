@@ -5,7 +5,7 @@
 #include <tuple>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/sorted_ids.h"
 
 namespace multiraft::cluster {

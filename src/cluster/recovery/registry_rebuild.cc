@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/recovery/command_queue.h"
 #include "cluster/recovery/group_recovery.h"

@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "base/checked_state.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/roll_call.h"

@@ -4,9 +4,9 @@
 #include <tuple>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/crc32c.h"
+#include "base/feature.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/returned_rights.h"

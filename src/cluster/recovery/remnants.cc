@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "cluster/common/ask.h"
 #include "kv/command.h"

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/txn/questions.h"
 

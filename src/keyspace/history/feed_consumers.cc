@@ -6,8 +6,8 @@
 #include <memory>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_restarts.h"
 #include "keyspace/history/feeds.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "keyspace/history/feeds.h"
 #include "keyspace/history/pin_calls.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/pin_calls.h"
 

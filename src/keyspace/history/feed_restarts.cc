@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 
 namespace multiraft::keyspace {
 namespace {

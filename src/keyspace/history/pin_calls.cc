@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "keyspace/span_commands.h"
 

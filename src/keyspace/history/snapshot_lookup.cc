@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "auth/user_table.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "keyspace/history/snapshot_census.h"
 #include "keyspace/history/snapshots.h"

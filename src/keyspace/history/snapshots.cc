@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "auth/user_table.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/small_limits.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/history/pin_calls.h"
@@ -266,7 +266,7 @@ void Snapshots::read(const Caller& caller, const SnapshotId& id, std::string key
 }
 
 bool Snapshots::marks_page_tokens() const {
-  return has_feature(ranges_.peers.cluster_version(), Feature::kFeedProgress);
+  return has_feature(ranges_.peers.cluster_version(), Feature::kMarkedPageTokens);
 }
 
 void Snapshots::scan(const Caller& caller, const SnapshotId& id, service::ScanQuery query,

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "keyspace/txn/ending.h"
 #include "kv/range_descriptor.h"
 #include "service/txn/refutation.h"

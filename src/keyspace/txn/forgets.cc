@@ -1,6 +1,6 @@
 #include "keyspace/txn/forgets.h"
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "keyspace/txn/ending.h"
 
 namespace multiraft::keyspace {

@@ -316,7 +316,7 @@ TEST(TransactionModel, DeadTransaction_BehindManyThatAreRunning_IsSwept) {
 
 TEST(TransactionModel, FailedComparisonWithoutElse_LocksNoFurtherRange) {
   Bank bank(EngineKind::kMemory, 1);
-  bank.world.cluster_version = version_of(Feature::kCounts);
+  bank.world.cluster_version = 5U;
   bank.world.ranges.split("w");
   bank.world.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "z"; };
   bool has_failed = false;

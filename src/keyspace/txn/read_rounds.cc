@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/txn/pieces.h"
 
 namespace multiraft::keyspace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "auth/user_table.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "keyspace/txn/read_rounds.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/coordinator.h"

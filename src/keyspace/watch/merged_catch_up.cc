@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/merged_watch.h"
 #include "keyspace/watch/position_span.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
 #include "keyspace/watch/poll_messages.h"

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/prng.h"
 #include "base/small_limits.h"
 #include "kv/pins/pin_command.h"
@@ -146,10 +145,9 @@ TEST(CompactFeedFormats, AreFixed) {
             "\1\x26\0\0\1\x11\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
             "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\0a\0\0\0\0"sv);
   EXPECT_EQ(decode_pin_command(command), add);
-  EXPECT_EQ(version_needed(command), version_of(Feature::kCompactFeeds));
+  EXPECT_EQ(version_needed(command), 6U);
   for (const auto action : {PinCommand::Action::kAdvanceKeys, PinCommand::Action::kExtend}) {
-    EXPECT_EQ(version_needed(encode_pin_command({action, {.id = 2}})),
-              version_of(Feature::kCompactFeeds));
+    EXPECT_EQ(version_needed(encode_pin_command({action, {.id = 2}})), 6U);
   }
   EXPECT_EQ(saved_row("k", inverted(Revision(7))), "k\0\0\xff\xff\xff\xff\xff\xff\xff\xf8"sv);
 

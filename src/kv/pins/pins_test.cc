@@ -9,7 +9,6 @@
 #include <tuple>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/prng.h"
 #include "base/small_limits.h"
 #include "kv/pins/pin_command.h"
@@ -162,7 +161,7 @@ TEST(PinCommand, Encoding_IsFixed) {
             "\1\x26\0\0\5\1\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0"
             "\1\0a\1\0b\1\0\15\0a\0\xff\0\0\0\0\0\0\0\0\0\7"sv);
   EXPECT_EQ(decode_pin_command(bytes), trim);
-  EXPECT_EQ(version_needed(bytes), version_of(Feature::kPins));
+  EXPECT_EQ(version_needed(bytes), 5U);
   EXPECT_FALSE(grows(bytes)) << "a full disk must be able to drop and trim";
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(decode_pin_command(bytes.view().substr(0, size)));

@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "kv/pins/pin_command.h"
 #include "kv/pins/pin_sink.h"
 #include "kv/testing/keyspace_ranges.h"
@@ -62,8 +61,8 @@ TEST(SavingLimit, Encodings_AreFixed) {
             "\1\x26\2\0\1\1\1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"
             "\0\0\0\0\0\0\0\0\0\4"sv);
   EXPECT_EQ(decode_pin_command(bytes)->saving_limit_bytes, kSavingLimitBytes);
-  EXPECT_EQ(version_needed(bytes), version_of(Feature::kSavingLimits));
-  EXPECT_EQ(version_needed(encode_pin_command(add)), version_of(Feature::kPins));
+  EXPECT_EQ(version_needed(bytes), 6U);
+  EXPECT_EQ(version_needed(encode_pin_command(add)), 5U);
   EXPECT_FALSE(takes_time(bytes));
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(decode_pin_command(bytes.view().substr(0, size)));

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/field_codec.h"
 #include "kv/pins/pin_command.h"
 
@@ -63,8 +62,7 @@ TEST(SnapshotFacts, HaveTheDocumentedBytes_AndNeedTheirClusterVersion) {
   EXPECT_EQ(bytes.size(), encoded_bytes(pin));
   const PinCommand command{PinCommand::Action::kAdd, pin};
   EXPECT_EQ(decode_pin_command(encode_pin_command(command).view()), command);
-  EXPECT_EQ(version_needed(encode_pin_command(command).view()),
-            version_of(Feature::kListedSnapshots));
+  EXPECT_EQ(version_needed(encode_pin_command(command).view()), 6U);
   pin.kind = Pin::Kind::kFeed;
   EXPECT_FALSE(decode_pin_command(encode_pin_command({PinCommand::Action::kAdd, pin}).view()));
 }

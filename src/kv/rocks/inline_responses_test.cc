@@ -76,7 +76,7 @@ class InlineResponses : public ::testing::Test {
     return name == "idempotency keys" ? kKeys : usual;
   }};
   testing::KeyspaceRanges memory_{testing::EngineKind::kMemory};
-  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks, {}, version_of(Feature::kStamps)};
+  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks, {}, 4U};
   size_t written_ = 0;
 };
 

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/field_codec.h"
 #include "base/progress.h"
 #include "kv/range_merge.h"
@@ -264,6 +265,10 @@ Status RocksEngine::prepare_destroy(std::span<const GroupId> groups,
     if (*found) present.push_back(group);
   }
   return Status::ok();
+}
+
+void RocksEngine::allow_formats_of(uint32_t cluster_version) {
+  if (has_feature(cluster_version, Feature::kInlineResponses)) allows_inline_responses_ = true;
 }
 
 Result<bool> RocksEngine::has_state(GroupId group) {

@@ -18,7 +18,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/mutex.h"
 #include "kv/applier.h"
 #include "kv/durability.h"
@@ -293,9 +292,7 @@ class RocksEngine final : public KvEngine {
   const KvListeners& listeners() const { return options_.listeners; }
   IdempotencyBudget& idempotency_budget() { return idempotency_budget_; }
   IdempotencyMemory idempotency_memory() const override { return idempotency_budget_.memory(); }
-  void allow_formats_of(uint32_t cluster_version) override {
-    if (has_feature(cluster_version, Feature::kInlineResponses)) allows_inline_responses_ = true;
-  }
+  void allow_formats_of(uint32_t cluster_version) override;
   bool allows_inline_responses() const { return allows_inline_responses_; }
   IndexWriteGate& index_writes() { return index_writes_; }
   ExpirySchedule& schedule() { return schedule_; }

@@ -299,7 +299,7 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
   }};
   Prng random_{GetParam()};
   testing::KeyspaceRanges memory_{testing::EngineKind::kMemory};
-  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks, {}, version_of(Feature::kStamps)};
+  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks, {}, 4U};
   WallTime now_{1'000'000};
   int step_ = 0;
   uint64_t tokens_ = 100;

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "base/prng.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/txn/backup_reader.h"
@@ -93,7 +92,7 @@ TEST(Step, Encoding_IsFixed) {
   const Step abort{.kind = Kind::kAbort, .id = {"k", Revision(7)}};
   const SharedBytes bytes = encode_step(abort);
   EXPECT_EQ(bytes.view(), std::string_view("\1\x20\0\0\4\1\0\0\0k\7\0\0\0\0\0\0\0", 18));
-  EXPECT_EQ(version_needed(bytes), version_of(Feature::kTransactionSteps));
+  EXPECT_EQ(version_needed(bytes), 3U);
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(decode_step(bytes.view().substr(0, size)));
   }

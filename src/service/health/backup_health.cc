@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "service/health/names.h"
 
 namespace multiraft::service {

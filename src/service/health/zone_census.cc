@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "placement/choice.h"
 #include "registry/targets.h"
 #include "service/health/names.h"

@@ -5,7 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 
 namespace multiraft::service {
 namespace {

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "kv/reader_of.h"
 #include "kv/txn/backup_reader.h"
 #include "service/admitted_write.h"

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/mutex.h"
 #include "base/range_groups.h"
 #include "kv/command.h"

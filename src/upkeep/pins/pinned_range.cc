@@ -4,7 +4,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/cluster_version.h"
+#include "base/feature.h"
 #include "kv/pins/pin_command.h"
 
 namespace multiraft::upkeep {

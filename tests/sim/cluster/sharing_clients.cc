@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "random_time.h"
 #include "requests.h"
 

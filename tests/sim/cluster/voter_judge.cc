@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/range_groups.h"
 #include "registry/command.h"
 #include "registry/single_voter.h"
