@@ -1,6 +1,6 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
-  PUBLIC balance_wait.h cut_renewer.h restore_obstacles.h
+  PUBLIC balance_wait.h restore_obstacles.h
          change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
@@ -12,7 +12,7 @@ mr_module(backup COLD
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
-          balance_wait.cc cut_renewer.cc restore_obstacles.cc
+          balance_wait.cc restore_obstacles.cc
           change_reader.cc failure.cc feed_reader.cc key_span.cc snapshot_holder.cc
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
@@ -27,6 +27,6 @@ mr_test(backup_test
           access_test.cc relation_test.cc restore_permissions_test.cc
   DEPS mr_backup mr_storage_testing mr_env_sim Boost::json)
 mr_test(backup_steps_test
-  SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc
+  SOURCES balance_wait_test.cc restore_obstacles_test.cc
           feed_reader_test.cc parallel_test.cc
   DEPS mr_backup mr_env_posix)

@@ -5,9 +5,7 @@
 #include <utility>
 
 #include "backup/key_span.h"
-#include "base/feature.h"
 #include "client/problem.h"
-#include "kv/txn/step.h"
 #include "responses/cluster.h"
 #include "responses/groups.h"
 #include "responses/reader.h"
@@ -16,7 +14,6 @@ namespace multiraft::backup {
 namespace {
 
 namespace json = boost::json;
-using responses::bytes_in;
 using responses::find_field;
 using responses::list_in;
 using responses::number_in;
@@ -206,30 +203,6 @@ bool is_default_group_dispensable(client::Client& client) {
          !responses::from_text<responses::Health>(response->body).unused_without_quorum.empty();
 }
 
-Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
-  std::vector<KeptRange> kept;
-  const auto version = ask_cluster_version(client);
-  if (!version) return version.status();
-  if (!has_feature(*version, Feature::kTransactionSteps)) return kept;
-  const auto answer = client.call({"POST", "/v1/ranges/cut", {}, {}, {}});
-  // A cut changes no keys, so it does not matter whether it was made.
-  if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());
-  if (answer->status != 200) return problem_of(*answer);
-  const json::value cut = parse_json(answer->body);
-  const json::value* ranges = find_field(cut, "ranges");
-  if (ranges == nullptr || !ranges->is_array()) return no_answer("a cut");
-  for (const json::value& range : ranges->as_array()) {
-    const auto id = number_in(range, "id");
-    const auto view = number_in(range, "view");
-    const auto keeper = number_in(range, "keeper");
-    if (!id || !view || !keeper) return no_answer("a cut");
-    kept.push_back({GroupId(*id), NodeId(*keeper),
-                    "view=" + std::to_string(*view) + "&keeper=" + std::to_string(*keeper)});
-  }
-  if (kept.empty()) return no_answer("a cut");
-  return kept;
-}
-
 Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client) {
   std::map<NodeId, placement::Labels> live;
   std::string page;
@@ -277,26 +250,6 @@ Result<PlacementAnswer> ask_placement(client::Client& client) {
     placement.replicas.push_back(number_in(node, "replicas").value_or(0));
   }
   return placement;
-}
-
-Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
-                std::string_view end,
-                const std::function<void(const std::vector<std::string>&)>& on_page) {
-  std::string target = keyspace + "/kv?keys_only=true&limit=1000&";
-  if (!end.empty()) target += key_parameter("end", end) + "&";
-  // The token replaces the start, because three long keys would not fit into a request line.
-  for (std::string from = key_parameter("start", start);;) {
-    const auto answer = get(client, target + from);
-    if (!answer) return answer.status();
-    const json::value* items = find_field(*answer, "items");
-    if (items == nullptr || !items->is_array()) return no_answer("a list of keys");
-    std::vector<std::string> page;
-    for (const json::value& item : items->as_array()) page.push_back(bytes_in(item, "key"));
-    on_page(page);
-    const std::string next = text_in(*answer, "next_page_token");
-    if (next.empty()) return Status::ok();
-    from = "page_token=" + next;
-  }
 }
 
 Result<ClusterId> ask_cluster(client::Client& client) {

@@ -1,7 +1,6 @@
 #pragma once
 // What nodes answer to a program that saves or restores a cluster.
 
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -23,13 +22,6 @@ struct RangeAnswer {
   NodeId leader{};  ///< 0 if it is not known.
 };
 
-/// A state of a range that a node keeps for a backup.
-struct KeptRange {
-  GroupId group;
-  NodeId keeper;
-  std::string query;  ///< Names it in the request for the group's backup.
-};
-
 /// An answer that is no success, as an error: its code, detail and the node. Only a node's own
 /// answer gives kNotFound or kConflict.
 Status problem_of(const client::Response& response);
@@ -40,19 +32,11 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 Result<std::vector<RangeAnswer>> list_ranges(client::Client& client);
 /// The API addresses of the nodes that are live.
 Result<std::map<NodeId, std::string>> ask_live_addresses(client::Client& client);
-/// Makes nodes keep states of all ranges that hold no half transaction. In the order of their keys;
-/// empty if the cluster is too old for transactions across ranges.
-Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);
 Result<uint64_t> ask_cluster_version(client::Client& client);
 /// True if health says that group 1 has no quorum, and that its remaining members prove it unused.
 bool is_default_group_dispensable(client::Client& client);
 /// The nodes that are live, with their labels.
 Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client);
-/// Lists the keys in [start, end) below "/v1" or "/v1/groups/7", and passes them to `on_page` in
-/// ascending order. An empty `end` is the end of the keyspace.
-Status ask_keys(client::Client& client, const std::string& keyspace, std::string_view start,
-                std::string_view end,
-                const std::function<void(const std::vector<std::string>&)>& on_page);
 
 enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
 Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);
@@ -89,7 +73,7 @@ struct ClusterSurvey {
   std::map<NodeId, Node> nodes = {};
   std::map<GroupId, Group> groups = {};
   std::vector<Range> ranges = {};  ///< Only listed if a node is down.
-  /// Deleted groups, and the nodes that still have their data. Nodes of 0.3.0 name none.
+  /// Deleted groups, and the nodes that still have their data.
   std::map<GroupId, std::vector<NodeId>> deletions = {};
 };
 Result<ClusterSurvey> survey_cluster(client::Client& client);

@@ -54,7 +54,6 @@ std::optional<KeyChange> change_in(const client::ServerEvent& event) {
 client::Request watch_request(const ChangeQuery& query) {
   client::Request request;
   request.target = "/v1/watch?checkpoint=" + interval_text(query) + query.span.query();
-  if (query.is_backup) request.fields.push_back({"Multiraft-Purpose", "backup"});
   if (query.position.size() > kHeaderPositionBytesMax) {
     request.method = "POST";
     request.body = json::serialize(json::object{{"position", query.position}});

@@ -60,7 +60,7 @@ class ChangeConsumer {
   virtual void note_outage(const Failure& failure) = 0;
 };
 
-/// For the stream that a feed has from cluster version 6 on.
+/// For the stream of a feed.
 struct FeedRoute {
   std::string path;
   std::string session{};  ///< Empty for a reader that only looks.
@@ -69,12 +69,11 @@ struct FeedRoute {
 };
 
 struct ChangeQuery {
-  KeySpan span;
+  KeySpan span{};          ///< Of a watch.
   std::string position{};  ///< Empty: a watch begins now, and a feed with its first copy.
   int64_t checkpoint_ns = 5 * env::kSecond;
   /// Otherwise an outage before the first event is a failure.
   bool waits_at_start = false;
-  bool is_backup = false;           ///< It claims the share that the cluster keeps for backups.
   std::optional<FeedRoute> feed{};  ///< Otherwise the span is watched.
 };
 

@@ -7,7 +7,6 @@
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/base64.h"
-#include "base/upgrade_advice.h"
 #include "responses/history.h"
 #include "responses/reader.h"
 
@@ -52,12 +51,10 @@ MaybeFailure get_response(client::Client& client, const client::Request& request
 
 }  // namespace
 
-FeedReader::FeedReader(client::Client& client, client::Client& ack_client,
-                       SnapshotHolder& snapshots, env::Environment& env, FeedOptions options,
-                       FeedConsumer& consumer)
+FeedReader::FeedReader(client::Client& client, client::Client& ack_client, env::Environment& env,
+                       FeedOptions options, FeedConsumer& consumer)
     : client_(client),
       ack_client_(ack_client),
-      snapshots_(snapshots),
       env_(env),
       options_(std::move(options)),
       path_("/v1/feeds/" + client::percent_encode(options_.name)),
@@ -83,33 +80,23 @@ Failure FeedReader::run(std::string position) {
   responses::Feed feed;
   MaybeFailure failure = get_response(client_, request_with("GET", path_), "state", feed);
   if (failure) return *failure;
-  has_own_stream_ |= feed.compact.has_value();
-  ChangeQuery query{{feed.span.start.value_or(""), feed.span.end.value_or("")},
-                    std::move(position),
-                    options_.checkpoint_ns,
-                    /*waits_at_start=*/true,
-                    /*is_backup=*/options_.name.starts_with("backup-")};
-  if (has_own_stream_) {
-    failure = prepare_stream(feed, query.position);
-    if (failure) return *failure;
-    query.feed = FeedRoute{path_, session_, options_.reports_idle, options_.has_heartbeats};
-    if (feed.compact.value_or(false)) consumer_.note_compact();
-  } else if (options_.needs_options) {
-    return Status(StatusCode::kUnsupported,
-                  "these options of a feed need cluster version 6" MR_UPGRADE_ADVICE);
-  }
-  if (!query.position.empty()) {
-    MR_RETURN_IF_ERROR(consumer_.resume(query.position));
-  } else if (has_own_stream_ && !options_.is_exclusive) {
-    // Without a session, only the stream shows whether the cluster can deliver a first copy.
-    owes_reset_ = true;
-  } else if (has_own_stream_) {
+  failure = prepare_stream(feed, position);
+  if (failure) return *failure;
+  if (feed.compact.value_or(false)) consumer_.note_compact();
+  if (!position.empty()) {
+    MR_RETURN_IF_ERROR(consumer_.resume(position));
+  } else if (options_.is_exclusive) {
     MR_RETURN_IF_ERROR(consumer_.reset());
   } else {
-    failure = deliver_snapshot(query.span, query.position);
-    snapshots_.release();
+    // Without a session, only the stream shows whether the cluster can deliver a first copy.
+    owes_reset_ = true;
   }
-  if (!failure) failure = read_changes(client_, env_, std::move(query), *this);
+  ChangeQuery query{
+      .position = std::move(position),
+      .checkpoint_ns = options_.checkpoint_ns,
+      .waits_at_start = true,
+      .feed = FeedRoute{path_, session_, options_.reports_idle, options_.has_heartbeats}};
+  failure = read_changes(client_, env_, std::move(query), *this);
   return refused_ack_ ? *refused_ack_ : *failure;
 }
 
@@ -163,43 +150,6 @@ MaybeFailure FeedReader::open_session(const std::string& position) {
       patiently([&] { return get_response(client_, request, "session", opened); });
   if (!failure) session_ = opened.session;
   return failure;
-}
-
-MaybeFailure FeedReader::restart() {
-  return patiently([&] { return post_to_feed(client_, path_ + "/restart", {}); });
-}
-
-/// The feed keeps only the changes after its restart, so the snapshot must come second.
-MaybeFailure FeedReader::deliver_snapshot(const KeySpan& span, std::string& position) {
-  Snapshot snapshot;
-  MaybeFailure failure = restart();
-  if (!failure) failure = patiently([&] { return snapshots_.take(span, snapshot); });
-  if (failure) return failure;
-  if (Status reset = consumer_.reset(); !reset) return reset;
-  if (MaybeFailure undelivered = deliver_keys(snapshot)) return undelivered;
-  if (Status stored = checkpoint({snapshot.position, snapshot.time}); !stored) return stored;
-  position = snapshot.position;
-  return std::nullopt;
-}
-
-MaybeFailure FeedReader::deliver_keys(const Snapshot& snapshot) {
-  std::string token;
-  do {
-    const std::string target =
-        "/v1/kv?limit=1000&" + snapshot.parameter() +
-        (token.empty() ? "" : "&page_token=" + client::percent_encode(token));
-    json::value page;
-    MaybeFailure failure =
-        patiently([&] { return get_object(client_, request_with("GET", target), "items", page); });
-    if (failure) return failure;
-    std::vector<KeyChange> puts;
-    for (const json::value& item : responses::list_in(page, "items")) {
-      puts.push_back(KeyChange::from(item));
-    }
-    if (Status taken = consumer_.take(puts); !taken) return taken;
-    token = responses::text_in(page, "next_page_token");
-  } while (!token.empty());
-  return std::nullopt;
 }
 
 /// No checkpoint comes while nothing changes, so an acknowledgement that has failed is retried

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "backup/change_reader.h"
-#include "backup/snapshot_holder.h"
 
 namespace multiraft::responses {
 struct Feed;
@@ -34,15 +33,12 @@ struct FeedOptions {
   std::string name;
   int64_t checkpoint_ns = 5 * env::kSecond;
   bool acknowledges = true;
-  // -- These have no effect below cluster version 6.
   /// The reader becomes the feed's one consumer. Otherwise it only looks.
   bool is_exclusive = true;
   bool takes_over = false;
   bool reports_idle = false;
   bool makes_compact = false;
   bool has_heartbeats = false;  ///< For a consumer that implements wants_checkpoint().
-  /// Below cluster version 6, the reader fails with kUnsupported instead.
-  bool needs_options = false;
   /// For a run without a position: any position that this consumer has had, which identifies it.
   std::string former_position{};
 };
@@ -52,8 +48,8 @@ class FeedReader final : private ChangeConsumer {
  public:
   /// All outlive it. The clients take no other calls meanwhile. `ack_client` is used while `client`
   /// reads the stream, which waits for it.
-  FeedReader(client::Client& client, client::Client& ack_client, SnapshotHolder& snapshots,
-             env::Environment& env, FeedOptions options, FeedConsumer& consumer);
+  FeedReader(client::Client& client, client::Client& ack_client, env::Environment& env,
+             FeedOptions options, FeedConsumer& consumer);
 
   /// Delivers the changes after `position`. Without one it begins with the first copy, after
   /// an exclusive reader has restarted a lost feed. Once the feed is found, it waits through
@@ -64,8 +60,6 @@ class FeedReader final : private ChangeConsumer {
   /// `feed_taken_over` that it has got one. Further runs with a position continue the same session,
   /// so a reader that has lost the feed does not take it back.
   Failure run(std::string position);
-  /// False until a run has found cluster version 6. Before that, the feed is read with a watch.
-  bool has_own_stream() const { return has_own_stream_; }
   /// True if the last run asked for a first copy, and has ended before FeedConsumer::reset().
   bool owes_reset() const { return owes_reset_; }
 
@@ -73,9 +67,6 @@ class FeedReader final : private ChangeConsumer {
   MaybeFailure prepare_stream(const responses::Feed& feed, const std::string& position);
   MaybeFailure make_compact(const responses::Feed& feed);
   MaybeFailure open_session(const std::string& position);
-  MaybeFailure restart();
-  MaybeFailure deliver_snapshot(const KeySpan& span, std::string& position);
-  MaybeFailure deliver_keys(const Snapshot& snapshot);
   /// Repeats the step during an outage.
   template <class Step>
   MaybeFailure patiently(Step step);
@@ -93,12 +84,10 @@ class FeedReader final : private ChangeConsumer {
 
   client::Client& client_;
   client::Client& ack_client_;
-  SnapshotHolder& snapshots_;
   env::Environment& env_;
   const FeedOptions options_;
   const std::string path_;
   FeedConsumer& consumer_;
-  bool has_own_stream_ = false;
   bool owes_reset_ = false;
   std::string session_;
   std::string offered_;  ///< The last position that the consumer could store in this run.

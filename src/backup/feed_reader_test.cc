@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/snapshot_holder.h"
 #include "base/mutex.h"
 #include "env/posix/posix_env.h"
 
@@ -127,118 +128,30 @@ class ScriptedCluster final : public FeedConsumer {
 
 class FeedReaderTest : public ::testing::Test {
  protected:
+  static constexpr const char* kOpen = "POST /v1/feeds/f/open";
+  static constexpr const char* kRead = "POST /v1/feeds/f/read";
   static constexpr const char* kAck = "POST /v1/feeds/f/ack";
   static constexpr const char* kRenewal = "PATCH /v1/snapshots/s";
   static constexpr const char* kRelease = "DELETE /v1/snapshots/s";
 
   FeedReaderTest() {
-    cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active"})"}});
-    cluster_.script("POST /v1/feeds/f/restart", {{204}});
+    cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active","compact":true})"}});
+    cluster_.script(kOpen, {{200, R"({"session":"7"})"}});
+    cluster_.script(kRead, {kGone});
     cluster_.script(kAck, {{204}});
     cluster_.script("POST /v1/snapshots", {{201, R"({"id":"s","position":"p0","time":"t"})"}});
     cluster_.script(kRenewal, {{204}});
     cluster_.script(kRelease, {{204}});
-    cluster_.script("GET /v1/kv", {{200, R"({"items":[{"key":"a"}],"next_page_token":"x"})"},
-                                   {200, R"({"items":[],"next_page_token":"y"})"},
-                                   {200, R"({"items":[{"key_base64":"Yg=="}]})"}});
-    cluster_.script("GET /v1/watch", {kGone});
   }
 
   SnapshotHolder make_holder(int64_t renewal_ns = 3'600 * env::kSecond) {
     return {std::make_unique<ScriptedCluster::Link>(cluster_), *env_, {.renewal_ns = renewal_ns}};
   }
-  Failure read(const std::string& position, bool acknowledges = true) {
-    ScriptedCluster::Link link(cluster_);
-    SnapshotHolder snapshots = make_holder();
-    return FeedReader(link, link, snapshots, *env_, {"f", env::kSecond, acknowledges}, cluster_)
-        .run(position);
-  }
-  static std::string ack_of(const std::string& position) {
-    return std::string(kAck) + R"( {"position":")" + position + "\"}";
-  }
-
-  const ScriptedReply kGone = problem(410, "compacted");
-  const std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
-  ScriptedCluster cluster_;
-};
-
-TEST_F(FeedReaderTest, WithoutPosition_DeliversASnapshot_AndWatchesFromIt) {
-  EXPECT_TRUE(is_history_gone(read("")));
-  EXPECT_THAT(cluster_.log(),
-              ElementsAre("GET /v1/feeds/f", "POST /v1/feeds/f/restart", "POST /v1/snapshots",
-                          "reset", "GET /v1/kv", "put a", "GET /v1/kv", "GET /v1/kv", "put b",
-                          "checkpoint p0", ack_of("p0"), kRelease, "GET /v1/watch p0"));
-}
-
-TEST_F(FeedReaderTest, BrokenStream_RepeatsNoChange) {
-  cluster_.script("GET /v1/watch",
-                  {{0, put_event("a") + position_event("progress", "p2") + put_event("b")},
-                   problem(503, "unavailable"),
-                   {200, put_event("b") + position_event("checkpoint", "p3")},
-                   kGone});
-  (void)read("p1");
-  EXPECT_THAT(cluster_.log(),
-              ElementsAre("GET /v1/feeds/f", "resume p1", "GET /v1/watch p1", "put a", "outage",
-                          "GET /v1/watch p2", "GET /v1/watch p2", "put b", "checkpoint p3",
-                          ack_of("p3"), "GET /v1/watch p3"));
-}
-
-// redpanda-data/connect#4688: a position from within the first scan skipped the rest of it.
-TEST_F(FeedReaderTest, SnapshotThatExpires_GivesNoCheckpoint_AndIsReleased) {
-  cluster_.script("GET /v1/kv", {{200, R"({"items":[{"key":"a"}],"next_page_token":"x"})"},
-                                 problem(410, "snapshot_expired")});
-  EXPECT_TRUE(is_history_gone(read("")));
-  EXPECT_THAT(cluster_.log(), Not(Contains("checkpoint p0")));
-  EXPECT_EQ(cluster_.log().back(), kRelease);
-}
-
-TEST_F(FeedReaderTest, CheckpointThatWasNotStored_IsNotAcknowledged) {
-  cluster_.script("GET /v1/watch", {{200, position_event("checkpoint", "p2") + put_event("a") +
-                                              position_event("progress", "p3")}});
-  cluster_.fails_at = "checkpoint p2";
-  EXPECT_EQ(read("p1").status().code(), StatusCode::kIoError);
-  EXPECT_EQ(cluster_.log().back(), "checkpoint p2");
-}
-
-TEST_F(FeedReaderTest, AcknowledgementThatFails_IsRetriedWhileNothingChanges) {
-  const std::string idle = position_event("progress", "p3");
-  cluster_.script("GET /v1/watch",
-                  {{200, position_event("checkpoint", "p2") + idle + idle}, kGone});
-  cluster_.script(kAck, {problem(503, "unavailable"), {204}});
-  (void)read("p1");
-  EXPECT_EQ(std::ranges::count(cluster_.log(), ack_of("p2")), 2);
-}
-
-TEST_F(FeedReaderTest, RefusedAcknowledgement_EndsTheReader) {
-  cluster_.script("GET /v1/watch", {{200, position_event("checkpoint", "p2")}});
-  cluster_.script(kAck, {problem(404, "no_such_feed")});
-  EXPECT_EQ(read("p1")->status, 404);
-}
-
-TEST_F(FeedReaderTest, ReaderThatStoresNothing_AcknowledgesNothing) {
-  (void)read("", /*acknowledges=*/false);
-  EXPECT_THAT(cluster_.log(), Not(Contains(HasSubstr("/ack"))));
-}
-
-TEST_F(FeedReaderTest, LongPosition_IsSentInABody) {
-  cluster_.script("POST /v1/watch", {kGone});
-  (void)read(std::string(20'000, 'p'));
-  EXPECT_EQ(cluster_.log().back(), "POST /v1/watch");
-}
-
-/// A cluster of version 6.
-class FeedStreamTest : public FeedReaderTest {
- protected:
-  static constexpr const char* kOpen = "POST /v1/feeds/f/open";
-  static constexpr const char* kRead = "POST /v1/feeds/f/read";
-
-  FeedStreamTest() {
-    cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active","compact":true})"}});
-    cluster_.script(kOpen, {{200, R"({"session":"7"})"}});
-    cluster_.script(kRead, {kGone});
-  }
   FeedReader make_reader(FeedOptions options = {.name = "f"}) {
-    return {link_, link_, snapshots_, *env_, std::move(options), cluster_};
+    return {link_, link_, *env_, std::move(options), cluster_};
+  }
+  Failure watch(const std::string& position) {
+    return read_changes(link_, *env_, {.position = position}, cluster_);
   }
   std::vector<std::string> bodies_of(const std::string& route) {
     std::vector<std::string> bodies;
@@ -247,12 +160,64 @@ class FeedStreamTest : public FeedReaderTest {
     }
     return bodies;
   }
+  static std::string ack_of(const std::string& position) {
+    return std::string(kAck) + R"( {"position":")" + position + R"(","session":"7"})";
+  }
 
+  const ScriptedReply kGone = problem(410, "compacted");
+  const std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
+  ScriptedCluster cluster_;
   ScriptedCluster::Link link_{cluster_};
-  SnapshotHolder snapshots_ = make_holder();
 };
 
-TEST_F(FeedStreamTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
+TEST_F(FeedReaderTest, BrokenStream_RepeatsNoChange) {
+  cluster_.script("GET /v1/watch",
+                  {{0, put_event("a") + position_event("progress", "p2") + put_event("b")},
+                   problem(503, "unavailable"),
+                   {200, put_event("b") + position_event("checkpoint", "p3")},
+                   kGone});
+  (void)watch("p1");
+  EXPECT_THAT(cluster_.log(),
+              ElementsAre("GET /v1/watch p1", "put a", "outage", "GET /v1/watch p2",
+                          "GET /v1/watch p2", "put b", "checkpoint p3", "GET /v1/watch p3"));
+}
+
+TEST_F(FeedReaderTest, CheckpointThatWasNotStored_IsNotAcknowledged) {
+  cluster_.script(kRead, {{200, position_event("checkpoint", "p2") + put_event("a") +
+                                    position_event("progress", "p3")}});
+  cluster_.fails_at = "checkpoint p2";
+  EXPECT_EQ(make_reader().run("p1").status().code(), StatusCode::kIoError);
+  EXPECT_EQ(cluster_.log().back(), "checkpoint p2");
+}
+
+TEST_F(FeedReaderTest, AcknowledgementThatFails_IsRetriedWhileNothingChanges) {
+  const std::string idle = position_event("progress", "p3");
+  cluster_.script(kRead, {{200, position_event("checkpoint", "p2") + idle + idle}, kGone});
+  cluster_.script(kAck, {problem(503, "unavailable"), {204}});
+  (void)make_reader().run("p1");
+  EXPECT_EQ(std::ranges::count(cluster_.log(), ack_of("p2")), 2);
+}
+
+TEST_F(FeedReaderTest, RefusedAcknowledgement_EndsTheReader) {
+  cluster_.script(kRead, {{200, position_event("checkpoint", "p2")}});
+  cluster_.script(kAck, {problem(404, "no_such_feed")});
+  EXPECT_EQ(make_reader().run("p1")->status, 404);
+}
+
+TEST_F(FeedReaderTest, ReaderThatStoresNothing_AcknowledgesNothing) {
+  cluster_.script(kRead, {{200, position_event("checkpoint", "p2")}, kGone});
+  (void)make_reader({.name = "f", .acknowledges = false}).run("");
+  EXPECT_THAT(cluster_.log(), Contains("checkpoint p2"));
+  EXPECT_THAT(cluster_.log(), Not(Contains(HasSubstr("/ack"))));
+}
+
+TEST_F(FeedReaderTest, LongPosition_IsSentInABody) {
+  cluster_.script("POST /v1/watch", {kGone});
+  (void)watch(std::string(20'000, 'p'));
+  EXPECT_EQ(cluster_.log().back(), "POST /v1/watch");
+}
+
+TEST_F(FeedReaderTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
   const std::string span = "event: delete_span\ndata: {\"start\":\"c\",\"end\":\"\"}\n\n";
   cluster_.keeps_progress = true;
   cluster_.script(kRead,
@@ -270,13 +235,13 @@ TEST_F(FeedStreamTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
                   HasSubstr(R"("position":"p2")")));
 }
 
-TEST_F(FeedStreamTest, ProgressThatIsNotKept_IsNotAcknowledged) {
+TEST_F(FeedReaderTest, ProgressThatIsNotKept_IsNotAcknowledged) {
   cluster_.script(kRead, {{200, put_event("a") + position_event("progress", "p2")}, kGone});
   (void)make_reader().run("p1");
   EXPECT_THAT(bodies_of(kAck), ElementsAre());
 }
 
-TEST_F(FeedStreamTest, SpanWithoutABoundary_DeletesNothing) {
+TEST_F(FeedReaderTest, SpanWithoutABoundary_DeletesNothing) {
   for (const char* data : {R"({"start":"a"})", R"({"start":"a","end_base64":"!"})", "cut off"}) {
     cluster_.script(kRead, {{200, "event: delete_span\ndata: " + std::string(data) + "\n\n" +
                                       position_event("checkpoint", "p2")}});
@@ -285,14 +250,14 @@ TEST_F(FeedStreamTest, SpanWithoutABoundary_DeletesNothing) {
   EXPECT_THAT(cluster_.log(), Not(Contains(HasSubstr("span"))));
 }
 
-TEST_F(FeedStreamTest, Session_IsOpenedAgainOnlyToBeginAgain) {
+TEST_F(FeedReaderTest, Session_IsOpenedAgainOnlyToBeginAgain) {
   FeedReader reader = make_reader();
   for (const char* position : {"p1", "p2", ""}) (void)reader.run(position);
   EXPECT_THAT(bodies_of(kOpen), ElementsAre(StartsWith(R"({"position":"p1","instance")"),
                                             StartsWith(R"({"take_over":true,)")));
 }
 
-TEST_F(FeedStreamTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver) {
+TEST_F(FeedReaderTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver) {
   cluster_.script(kOpen, {kGone, problem(409, "feed_in_use")});
   EXPECT_TRUE(has_code(make_reader({.name = "f", .former_position = "p1"}).run(""), "feed_in_use"));
   EXPECT_THAT(bodies_of(kOpen), ElementsAre(StartsWith(R"({"position":"p1","instance")"),
@@ -300,7 +265,7 @@ TEST_F(FeedStreamTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver)
   EXPECT_THAT(cluster_.log(), Not(Contains("reset")));
 }
 
-TEST_F(FeedStreamTest, Looking_DoesNotRestartALostFeed_OrResetTheConsumer) {
+TEST_F(FeedReaderTest, Looking_DoesNotRestartALostFeed_OrResetTheConsumer) {
   cluster_.script("GET /v1/feeds/f",
                   {{200, R"({"state":"lost","compact":false,"has_consumer":false})"}});
   (void)make_reader({.name = "f", .acknowledges = false, .is_exclusive = false}).run("");
@@ -308,15 +273,10 @@ TEST_F(FeedStreamTest, Looking_DoesNotRestartALostFeed_OrResetTheConsumer) {
               ElementsAre("GET /v1/feeds/f", R"(POST /v1/feeds/f/read {"checkpoint":"5000ms"})"));
 }
 
-TEST_F(FeedStreamTest, Upgrade_ConvertsTheFeed_AndKeepsItsUser) {
-  cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active"})"},
-                                      {200, R"({"state":"active","compact":false,"user":"u"})"}});
+TEST_F(FeedReaderTest, OrdinaryFeed_IsMadeCompact_AndKeepsItsUser) {
+  cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active","compact":false,"user":"u"})"}});
   cluster_.script("PUT /v1/feeds/f", {problem(503, "unavailable"), {200, R"({"state":"active"})"}});
-  FeedReader reader = make_reader({.name = "f", .makes_compact = true});
-  (void)reader.run("p1");
-  EXPECT_FALSE(reader.has_own_stream());
-  EXPECT_EQ(cluster_.log().back(), "GET /v1/watch p1");
-  (void)reader.run("p1");
+  (void)make_reader({.name = "f", .makes_compact = true}).run("p1");
   const std::string definition = R"({"compact":true,"user":"u"})";
   EXPECT_THAT(bodies_of("PUT /v1/feeds/f"), ElementsAre(definition, definition));
   EXPECT_THAT(bodies_of(kRead), ElementsAre(HasSubstr(R"("position":"p1")")));
@@ -335,13 +295,12 @@ TEST_F(FeedReaderTest, Holder_RenewsThroughFailures_AndReleasesOnce) {
   EXPECT_EQ(std::ranges::count(cluster_.log(), kRelease), 1);
 }
 
-TEST_F(FeedReaderTest, Holder_RetriesAnOutage_ButNotAnOldCluster) {
+TEST_F(FeedReaderTest, Holder_RetriesAnOutage_ButNotARefusal) {
   SnapshotHolder snapshots = make_holder();
   Snapshot snapshot;
-  for (const ScriptedReply& old : {problem(503, "upgrade_needed"), problem(404, "no_such_path")}) {
-    cluster_.script("POST /v1/snapshots", {{0}, problem(429, "overloaded"), old, {201}});
-    EXPECT_TRUE(is_too_old(*snapshots.take({}, snapshot)));
-  }
+  cluster_.script("POST /v1/snapshots",
+                  {{0}, problem(429, "overloaded"), problem(403, "forbidden"), {201}});
+  EXPECT_TRUE(has_code(*snapshots.take({}, snapshot), "forbidden"));
 }
 
 }  // namespace

@@ -31,7 +31,7 @@ class GroupFetcher {
     GroupId group;
     std::string name;              ///< Of the file. With an empty one nothing is written.
     std::vector<NodeId> voters{};  ///< Empty: any node is asked.
-    std::string view{};            ///< A query that names a snapshot or a cut, or nothing.
+    std::string view{};            ///< A query that names a snapshot, or nothing.
     Meter* meter = nullptr;
   };
   /// Checks the state with `reader`, and retries a download that breaks. False if a node says that

@@ -6,9 +6,7 @@
 
 #include "backup/retrying_client.h"
 #include "base/assert.h"
-#include "base/limits.h"
 #include "client/problem.h"
-#include "kv/kv_engine.h"
 
 namespace multiraft::backup {
 namespace {
@@ -86,20 +84,6 @@ Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys, const kv::Load
     if (key.empty() || (!keys.end.empty() && key >= keys.end)) return Status::ok();
   }
   return not_found_in_time(GroupId());
-}
-
-Status KeyLoader::drop_existing(GroupId group, std::vector<kv::LoadedRow>& rows) {
-  if (rows.empty()) return Status::ok();
-  const std::string last(rows.back().key);
-  const std::string end = last.size() < limits::kKeyBytesMax ? last + '\0' : kv::prefix_end(last);
-  NodeClients::Route any_node(nodes_, NodeId());
-  RetryingClient client(any_node, clients_.environment(), kPatienceNs);
-  return ask_keys(client, group ? "/v1/groups/" + to_string(group) : "/v1", rows.front().key, end,
-                  [&rows](const std::vector<std::string>& page) {
-                    std::erase_if(rows, [&page](const kv::LoadedRow& row) {
-                      return std::binary_search(page.begin(), page.end(), row.key);
-                    });
-                  });
 }
 
 Status KeyLoader::send(GroupId group, const kv::Load& piece) {

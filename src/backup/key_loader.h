@@ -30,9 +30,6 @@ class KeyLoader {
   Status raise_group(GroupId group, const kv::Load& marks);
   /// The same for every range that has any of these keys.
   Status raise_ranges(const registry::RestoreSpan& keys, const kv::Load& marks);
-  /// Removes the rows whose keys exist. Below cluster version 4 a piece replaces keys with lower
-  /// revisions. Raise the group first, so that all later writes have higher ones.
-  Status drop_existing(GroupId group, std::vector<kv::LoadedRow>& rows);
   /// The keys of the rows ascend.
   Status send(GroupId group, const kv::Load& piece);
 

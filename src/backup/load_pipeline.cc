@@ -72,8 +72,7 @@ Result<uint64_t> LoadPipeline::mark_store(const File& file) {
 }
 
 Status LoadPipeline::read(const File& file) {
-  const Result<uint64_t> checksum =
-      file.is_store && options_.marks_stores ? mark_store(file) : uint64_t{0};
+  const Result<uint64_t> checksum = file.is_store ? mark_store(file) : uint64_t{0};
   if (!checksum) return checksum.status();
   const RecordSink skip =
       reporting_sink([this](size_t) { meter_.say("skipping the keys that are already loaded"); });
@@ -125,10 +124,7 @@ Status LoadPipeline::dispatch(const File& file, Piece piece, uint64_t last_row, 
 
 Status LoadPipeline::send(const File& file, const Piece& piece, uint64_t checksum,
                           LowWaterMark::Position ticket) {
-  kv::Load load{.floor = options_.floor, .rows = piece.rows(), .file = checksum};
-  if (options_.drops_existing && !file.is_store) {
-    MR_RETURN_IF_ERROR(loader_.drop_existing(file.group, load.rows));
-  }
+  const kv::Load load{.floor = options_.floor, .rows = piece.rows(), .file = checksum};
   MR_RETURN_IF_ERROR(loader_.send(file.group, load));
   meter_.add_bytes(piece.bytes());
   registry::RestorePosition position;

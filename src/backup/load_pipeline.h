@@ -31,8 +31,6 @@ class LoadPipeline {
     size_t parallel = 1;                     ///< Pieces in flight.
     size_t readers = 1;                      ///< Files that are read at once.
     registry::RestorePosition resumed_at{};  ///< Rows up to here are skipped.
-    bool drops_existing = false;             ///< See KeyLoader::drop_existing(). Not for stores.
-    bool marks_stores = false;               ///< Sets kv::Load::file. Needs cluster version 4.
     /// Gets a position up to which all rows are acknowledged. Called by one thread at a time.
     std::function<Status(registry::RestorePosition)> record{};
     Progress progress{};

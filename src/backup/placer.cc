@@ -7,7 +7,6 @@
 #include <string_view>
 #include <tuple>
 
-#include "base/feature.h"
 #include "registry/targets.h"
 
 namespace multiraft::backup {
@@ -30,8 +29,7 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
 }  // namespace
 
 Placer::Placer(const std::map<NodeId, placement::Labels>& nodes,
-               const registry::RegistryView& former, uint64_t cluster_version)
-    : has_targets_(has_feature(cluster_version, Feature::kVoterTargets)) {
+               const registry::RegistryView& former) {
   for (const auto& [node, labels] : nodes) {
     topology_.add(node, labels);
     load_[node] = 0;
@@ -71,7 +69,7 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
 std::string Placer::group_json(const registry::GroupRecord& former) {
   const uint32_t target = std::max(registry::listed_voters(former), former.voters_to_regain);
   // With named members, the restored group would no longer be repaired.
-  if (has_targets_ && former.is_managed) {
+  if (former.is_managed) {
     return json::serialize(json::object{{"id", former.id.value}, {"target_voters", target}});
   }
   const std::vector<NodeId> voters = place(nodes_of(former, true), {});
@@ -81,7 +79,7 @@ std::string Placer::group_json(const registry::GroupRecord& former) {
     members.push_back(json::object{{"id", node.value}, {"type", "learner"}});
   }
   json::object group{{"id", former.id.value}, {"members", std::move(members)}};
-  if (has_targets_ && target > voters.size()) group["target_voters"] = target;
+  if (target > voters.size()) group["target_voters"] = target;
   return json::serialize(group);
 }
 

@@ -19,8 +19,7 @@ namespace multiraft::backup {
 class Placer {
  public:
   /// `nodes` is not empty. `former` is the registry of the backup.
-  Placer(const std::map<NodeId, placement::Labels>& nodes, const registry::RegistryView& former,
-         uint64_t cluster_version = kSupportedVersions.max);
+  Placer(const std::map<NodeId, placement::Labels>& nodes, const registry::RegistryView& former);
   /// Voters that were on `former`; or, if `voters` is given, learners beside them.
   std::vector<NodeId> place(const std::vector<NodeId>& former, const std::vector<NodeId>& voters);
   /// The body of the request that creates the group. If there are too few nodes, it also has the
@@ -31,7 +30,6 @@ class Placer {
   placement::Topology topology_;
   std::map<NodeId, size_t> load_;  ///< Replicas given to each node.
   std::set<NodeId> rezoned_;       ///< Nodes whose zone is not the one in the backup.
-  bool has_targets_;               ///< Older clusters refuse the field `target_voters`.
 };
 
 }  // namespace multiraft::backup

@@ -127,7 +127,7 @@ Result<bool> RangeSaver::fetch(const Task& task, Meter& meter, StateReader& read
   if (!locked || locked->count == 0) return exists;
   order.view = "locked=skip";
   Result<bool> without_locks = fetcher_.fetch(order, reader);
-  if (!without_locks) return exists;  // Older nodes do not know the parameter.
+  if (!without_locks) return exists;
   undecided = std::move(*locked);
   return without_locks;
 }

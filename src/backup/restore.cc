@@ -84,11 +84,9 @@ Status Restorer::run() {
         "now");
   }
   if (!restored && !withdraw(restored)) {
-    options_.warn(journal_.is_recorded()
-                      ? "the keys of an unfinished restore are unavailable until it is resumed "
-                        "with --continue, or abandoned with multiraftctl backup abandon"
-                      : "keys may be missing and placement may stay paused until the restore is "
-                        "resumed with --continue --merge");
+    options_.warn(
+        "the keys of an unfinished restore are unavailable until it is resumed with --continue, or "
+        "abandoned with multiraftctl backup abandon");
   }
   return restored;
 }
@@ -98,8 +96,7 @@ Status Restorer::run() {
 bool Restorer::withdraw(const Status& failure) {
   const bool is_refusal =
       failure.code() == StatusCode::kConflict || failure.code() == StatusCode::kInvalidArgument;
-  const bool has_begun_it = journal_.is_recorded() && journal_.unfinished() == nullptr;
-  if (!is_refusal || has_groups_ || !has_begun_it || options_.accepts_abandoned) return false;
+  if (!is_refusal || has_groups_ || is_resumed() || options_.accepts_abandoned) return false;
   if (!journal_.withdraw()) return false;
   options_.warn(
       "no key was loaded, so the restore is recorded as abandoned. Once the cause is corrected, "
@@ -196,11 +193,6 @@ Status Restorer::check_obstacles(const registry::RegistryView& former) {
 }
 
 Result<bool> Restorer::check_history() {
-  if (!journal_.is_recorded()) {
-    options_.warn(
-        "below cluster version 4 a restore is not recorded: keep clients away from its keys until "
-        "it has finished, and do not run it again afterwards");
-  }
   if (const registry::RestoreRecord* unfinished = journal_.unfinished()) {
     const bool is_same = unfinished->source == source_;
     if (!is_same || !options_.goes_on) {
@@ -247,17 +239,16 @@ Status Restorer::restore(const registry::RegistryView& former) {
   MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));
   // The seal opens the keys, and keeps a delayed copy of a piece from bringing back a key that a
   // client deletes afterwards.
-  if (journal_.is_recorded())
-    MR_RETURN_IF_ERROR(raise_floors(former, floor_ + 1, /*closes=*/false));
+  MR_RETURN_IF_ERROR(raise_floors(former, floor_ + 1, /*closes=*/false));
   for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
   return journal_.finish();
 }
 
 Status Restorer::close_groups(const registry::RegistryView& former) {
   for (;;) {
-    Status closed = raise_floors(former, floor_, journal_.is_recorded());
+    Status closed = raise_floors(former, floor_, /*closes=*/true);
     const kv::Revision fence = loader_->take_fence();
-    if (closed || !fence || !journal_.is_recorded()) return closed;
+    if (closed || !fence) return closed;
     // If a later run has set the fence, the registry refuses this step. Otherwise the fence is from
     // a restore whose record was lost with an earlier registry.
     const auto floor = journal_.renumber(source_, kv::revision_floor(fence, now_ms()));
@@ -268,24 +259,14 @@ Status Restorer::close_groups(const registry::RegistryView& former) {
 
 Status Restorer::restore_all(const registry::RegistryView& former) {
   if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(prepare_ranges(former));
-  // The record of a restore holds placement. Without one, this run has to pause and resume it.
-  bool resumes_placement = false;
-  if (!journal_.is_recorded() && former.ranges().size() > 0) {
-    const auto placement = ask_placement(client_);
-    if (!placement) return placement.status();
-    // A pause that an interrupted run has left is not the operator's.
-    resumes_placement = !former.placement_paused() && (!placement->is_paused || options_.goes_on);
-    MR_RETURN_IF_ERROR(pause_placement(true));
-  }
   MR_RETURN_IF_ERROR(load_files());
   release_boundaries(former);
   if (former.placement_paused()) {
-    MR_RETURN_IF_ERROR(pause_placement(true));
+    MR_RETURN_IF_ERROR(pause_placement());
     options_.warn("placement is paused, as it was when the backup was taken");
   }
   // After the keys, so that no client with a former token sees or changes a part of them.
-  if (restores_users()) MR_RETURN_IF_ERROR(restore_users(former));
-  return resumes_placement ? pause_placement(false) : Status::ok();
+  return restores_users() ? restore_users(former) : Status::ok();
 }
 
 Status Restorer::choose_files() {
@@ -408,9 +389,7 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   const auto nodes = ask_live_nodes(client_);
   if (!nodes) return nodes.status();
   if (nodes->empty()) return {StatusCode::kUnavailable, "no node of the cluster is live"};
-  const auto version = ask_cluster_version(client_);
-  if (!version) return version.status();
-  Placer placer(*nodes, former, *version);
+  Placer placer(*nodes, former);
   json::array groups;
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();

@@ -126,7 +126,7 @@ class Restorer {
   Status restore_all(const registry::RegistryView& former);
   Status prepare_ranges(const registry::RegistryView& former);
   Status await_balance();
-  Status pause_placement(bool paused);
+  Status pause_placement();
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);

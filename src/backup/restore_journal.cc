@@ -5,7 +5,6 @@
 
 #include "backup/answers.h"
 #include "base/assert.h"
-#include "client/problem.h"
 #include "kv/command.h"
 
 namespace multiraft::backup {
@@ -36,18 +35,14 @@ bool has_edition(const registry::RestoreRecord& restore, uint64_t edition) {
 Status RestoreJournal::read() {
   const auto response = client_.call({"GET", kRestoresPath, {}, {}, {}});
   if (!response) return response.status();
-  // The node runs 0.2.0 or an earlier release.
-  if (response->status == 404 && client::problem_code(*response) == "no_such_path") {
-    return Status::ok();
-  }
   if (response->status != 200) return problem_of(*response);
-  Result<RestoreHistory> history = parse_restores(response->body);
+  Result<registry::Restores> history = parse_restores(response->body);
   if (!history) return history.status();
-  history_ = std::move(*history);
+  restores_ = std::move(*history);
   adopted_run_ = 0;
   if (!restores().empty() && restores().back().is_adopted()) {
     adopted_run_ = restores().back().run;
-    history_.restores.pop_back();
+    restores_.pop_back();
   }
   return Status::ok();
 }
@@ -107,7 +102,6 @@ Status RestoreJournal::withdraw() {
 }
 
 Status RestoreJournal::record(const registry::UpdateRestore& update) {
-  if (!is_recorded()) return Status::ok();
   const auto response =
       client_.call({"POST", kRestoresPath, {}, restore_update_json(update), "application/json"});
   if (!response) return response.status();

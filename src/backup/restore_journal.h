@@ -14,8 +14,7 @@ namespace multiraft::backup {
 /// True if the restore was begun with this Source::edition().
 bool has_edition(const registry::RestoreRecord& restore, uint64_t edition);
 
-/// Call read() first. If the cluster is too old to record restores, the steps succeed without
-/// recording anything. A step returns kConflict if this run is no longer the current one.
+/// Call read() first. A step returns kConflict if this run is no longer the current one.
 /// Blocks; one thread.
 class RestoreJournal {
  public:
@@ -23,9 +22,8 @@ class RestoreJournal {
   explicit RestoreJournal(client::Client& client) : client_(client) {}
 
   Status read();
-  // The next four describe the cluster as read() has found it.
-  bool is_recorded() const { return history_.is_recorded; }
-  const registry::Restores& restores() const { return history_.restores; }
+  // The next three describe the cluster as read() has found it.
+  const registry::Restores& restores() const { return restores_; }
   /// Null if all restores have ended.
   const registry::RestoreRecord* unfinished() const;
   /// Null if this source has not been restored before.
@@ -52,7 +50,7 @@ class RestoreJournal {
   Status record(const registry::UpdateRestore& update);
 
   client::Client& client_;
-  RestoreHistory history_;
+  registry::Restores restores_;
   uint64_t adopted_run_ = 0;
   uint64_t run_ = 0;
   uint64_t edition_ = 0;

@@ -128,9 +128,9 @@ Status parse_object(std::string_view body, json::object& out) {
 
 }  // namespace
 
-std::string restores_json(const RestoreHistory& history) {
+std::string restores_json(const registry::Restores& restores) {
   json::array list;
-  for (const registry::RestoreRecord& restore : history.restores) {
+  for (const registry::RestoreRecord& restore : restores) {
     json::object object = shared_fields(restore);
     object["state"] = kStateNames[static_cast<size_t>(restore.state)];
     object["kind"] = restore.is_full() ? "full" : "partial";
@@ -139,25 +139,24 @@ std::string restores_json(const RestoreHistory& history) {
     object["started_unix_ms"] = restore.started_ms;
     list.push_back(std::move(object));
   }
-  return json::serialize(
-      json::object{{"recorded", history.is_recorded}, {"restores", std::move(list)}});
+  return json::serialize(json::object{{"recorded", true}, {"restores", std::move(list)}});
 }
 
-Result<RestoreHistory> parse_restores(std::string_view body) {
+Result<registry::Restores> parse_restores(std::string_view body) {
   json::object document;
   MR_RETURN_IF_ERROR(parse_object(body, document));
-  if (!document["recorded"].is_bool() || !document["restores"].is_array()) {
+  if (!document["restores"].is_array()) {
     return Status(StatusCode::kInvalidArgument, "the response is not a list of restores");
   }
-  RestoreHistory history{document["recorded"].get_bool()};
+  registry::Restores restores;
   for (json::value& item : document["restores"].get_array()) {
     if (!item.is_object()) return wrong_field("restores", "must contain objects");
-    registry::RestoreRecord& restore = history.restores.emplace_back();
+    registry::RestoreRecord& restore = restores.emplace_back();
     MR_RETURN_IF_ERROR(take_word(item.get_object(), "state", kStateNames, restore.state));
     MR_RETURN_IF_ERROR(take_field(item.get_object(), "started_unix_ms", restore.started_ms));
     MR_RETURN_IF_ERROR(take_shared_fields(item.get_object(), restore));
   }
-  return history;
+  return restores;
 }
 
 std::string restore_update_json(const registry::UpdateRestore& update) {

@@ -9,15 +9,9 @@
 
 namespace multiraft::backup {
 
-struct RestoreHistory {
-  bool is_recorded = false;  ///< False if the cluster is too old to record restores.
-  registry::Restores restores = {};
-  friend bool operator==(const RestoreHistory&, const RestoreHistory&) = default;
-};
-
-std::string restores_json(const RestoreHistory& history);
+std::string restores_json(const registry::Restores& restores);
 /// Ignores unknown fields, because a later release may add some.
-Result<RestoreHistory> parse_restores(std::string_view body);
+Result<registry::Restores> parse_restores(std::string_view body);
 
 std::string restore_update_json(const registry::UpdateRestore& update);
 /// kInvalidArgument names the field that is wrong or unknown.

@@ -7,7 +7,6 @@
 #include "backup/lock_value.h"
 #include "backup/restore.h"
 #include "backup/workers.h"
-#include "base/feature.h"
 #include "base/range_groups.h"
 #include "kv/stored_value.h"
 
@@ -130,14 +129,8 @@ Status Restorer::load(std::vector<LoadPipeline::File> files) {
       .parallel = parallel_,
       .readers = (parallel_ + kPiecesPerReader - 1) / kPiecesPerReader,
       .resumed_at = resumed_at_,
-      .drops_existing = !journal_.is_recorded(),
       .record = [this](registry::RestorePosition position) { return journal_.advance(position); },
       .progress = options_.progress};
-  if (!stores_.empty()) {
-    const auto version = ask_cluster_version(client_);
-    if (!version) return version.status();
-    options.marks_stores = has_feature(*version, Feature::kRestoreMarks);
-  }
   return LoadPipeline(env_, *nodes_, *loader_, std::move(files), std::move(options)).run();
 }
 

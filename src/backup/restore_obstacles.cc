@@ -38,13 +38,9 @@ RestoreObstacle check_majority(const std::string& name, const std::vector<NodeId
           kDownNodePatienceNs};
 }
 
-RestoreObstacle check_deletion(GroupId group, std::vector<NodeId> pending,
+RestoreObstacle check_deletion(GroupId group, const std::vector<NodeId>& pending,
                                const ClusterSurvey& cluster) {
   const std::string deleted = "group " + to_string(group) + " cannot be created again until ";
-  // Older nodes do not say whom they wait for, so it may be any node.
-  if (pending.empty()) {
-    for (const auto& [id, node] : cluster.nodes) pending.push_back(id);
-  }
   const std::vector<NodeId> down = down_among(pending, cluster);
   if (down.empty()) {
     return {{StatusCode::kUnavailable, deleted + "its former data is removed. Check the log of " +

@@ -47,11 +47,6 @@ TEST_F(RestoreObstacleTest, Deletion_NamesTheNodeThatIsDown_AndIsAwaitedLongerWi
   EXPECT_GT(for_group().patience_ns, stuck.patience_ns);
 }
 
-TEST_F(RestoreObstacleTest, DeletionOnOlderNodes_NamesAllNodesThatAreDown) {
-  cluster_.deletions[kGroup] = {};
-  EXPECT_THAT(for_group().refusal.message(), HasSubstr("node 3, node 4"));
-}
-
 TEST_F(RestoreObstacleTest, GroupWithoutAMajority_NamesItsVotersThatAreDown) {
   cluster_.groups[kGroup] = {{NodeId(1), NodeId(3)}};
   EXPECT_THAT(for_group().refusal.message(), HasSubstr("unreachable: node 3."));

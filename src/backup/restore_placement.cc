@@ -78,8 +78,8 @@ Status Restorer::await_balance() {
   }
 }
 
-Status Restorer::pause_placement(bool paused) {
-  return call("/v1/placement", json::serialize(json::object{{"paused", paused}}), "PUT");
+Status Restorer::pause_placement() {
+  return call("/v1/placement", json::serialize(json::object{{"paused", true}}), "PUT");
 }
 
 /// Beforehand, so that each range gets its part at once.
@@ -122,7 +122,7 @@ void Restorer::release_boundaries(const registry::RegistryView& former) {
     const Status released =
         call("/v1/ranges/release", json::serialize(json::object{{"keys_base64", std::move(keys)}}));
     if (released) continue;
-    // An older cluster has no automatic boundaries, which is no reason to fail the restore.
+    // The keys are complete, so this is no reason to fail the restore.
     return options_.warn(
         "the restored ranges will not be merged when they become empty (" + released.message() +
         "). To allow that, run `multiraftctl range release KEY` for each boundary that may go");

@@ -143,7 +143,7 @@ Status incomplete_store(const std::string& name) {
 Status check_same_store(client::Client& client, GroupId store, uint64_t first_epoch) {
   const Result<uint64_t> epoch = ask_restore_epoch(client, store);
   if (!epoch) return epoch.status();
-  // Nodes of 0.2.0 report no epoch, and neither does a store that another command has completed.
+  // A store that another command has completed reports no epoch.
   if (first_epoch == 0 || *epoch == 0 || *epoch == first_epoch) return Status::ok();
   return {StatusCode::kConflict,
           "store " + to_string(store) +

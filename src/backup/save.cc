@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "backup/answers.h"
-#include "backup/cut_renewer.h"
 #include "backup/range_saver.h"
 #include "backup/workers.h"
 #include "base/feature.h"
@@ -18,10 +17,7 @@
 namespace multiraft::backup {
 namespace {
 
-constexpr int kCutAttempts = 5;
 constexpr int kSnapshotAttempts = 3;
-/// A frozen node delays the renewal of a cut on the other nodes by this much.
-constexpr int64_t kRenewalTimeoutMs = 5'000;
 /// A node sends at most four backups per worker, and must also serve its clients.
 constexpr size_t kDownloadsPerNode = 2;
 constexpr size_t kDefaultDownloadsMax = 16;
@@ -162,7 +158,6 @@ Status Saver::save_keyspace() {
     Snapshot snapshot;
     if (const MaybeFailure failure = options_.take_snapshot(snapshot)) {
       if (options_.needs_first_snapshot) return status_of(*failure);
-      if (is_too_old(*failure)) return save_from_cut();
       const Status why = status_of(*failure);
       // A fence ends soon, so it is no reason to settle for a partial backup.
       if (has_code(*failure, "fenced")) return why;
@@ -184,24 +179,6 @@ Status Saver::save_keyspace() {
        "have changed meanwhile: raise -history_max_mb, or try again with fewer writes"});
 }
 
-Status Saver::save_from_cut() {
-  const size_t files = archive_.files.size();
-  Status saved;
-  // A state is sent only once, and ends with its node. After a failure all ranges begin again.
-  for (int attempt = 0; attempt < kCutAttempts; ++attempt) {
-    if (!saved) progress_("saving all ranges again: " + saved.message());
-    const Result<std::vector<KeptRange>> cut = ask_for_cut(client_);
-    if (cut && cut->empty()) return save_ranges("");
-    saved = cut ? save_cut(*cut) : cut.status();
-    if (saved) return saved;
-    while (archive_.files.size() > files) MR_RETURN_IF_ERROR(drop_last_file());
-    if (saved.code() != StatusCode::kUnavailable && saved.code() != StatusCode::kConflict)
-      return saved;
-    if (!cut) break;  // The node has repeated it already.
-  }
-  return save_one_by_one({StatusCode::kUnavailable, saved.message()});
-}
-
 Status Saver::save_one_by_one(const Status& why) {
   if (why.code() != StatusCode::kUnavailable) return why;
   if (!accepts_missing()) {
@@ -215,28 +192,6 @@ Status Saver::save_one_by_one(const Status& why) {
   archive_.undecided.clear();
   for (size_t i = first; i < archive_.files.size(); ++i) {
     archive_.undecided.push_back(archive_.files[i].group);
-  }
-  return Status::ok();
-}
-
-Status Saver::save_cut(const std::vector<KeptRange>& ranges) {
-  const auto renewal_client = clients_.make(kRenewalTimeoutMs);
-  CutRenewer renewer(*renewal_client, env_, ranges);
-  Meter meter(env_, progress_, "saving", "ranges", ranges.size());
-  for (size_t i = 0; i < ranges.size(); ++i) {
-    MR_RETURN_IF_ERROR(renewer.begin_reading(i));
-    StateReader reader;
-    const std::string name = "range-" + std::to_string(i + 1);
-    const auto saved =
-        fetcher_->fetch({ranges[i].group, name, {}, ranges[i].query, &meter}, reader);
-    if (saved && *saved) {
-      archive_.files.push_back(reader.as_file(name));
-      meter.add_done();
-      continue;
-    }
-    const Status why = saved ? Status(StatusCode::kUnavailable, "it is gone") : saved.status();
-    return {why.code(),
-            "group " + to_string(ranges[i].group) + " cannot be saved: " + why.message()};
   }
   return Status::ok();
 }
@@ -259,12 +214,6 @@ Status Saver::save_ranges(const std::string& snapshot) {
     }
   }
   return saved;
-}
-
-Status Saver::drop_last_file() {
-  const std::string name = archive_.files.back().name;
-  archive_.files.pop_back();
-  return writer_.remove(name);
 }
 
 }  // namespace multiraft::backup

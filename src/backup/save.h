@@ -31,8 +31,7 @@ inline constexpr std::string_view kPartialAdvice =
 /// groups are not saved as of the same one. Blocks, and starts threads of its own.
 ///
 /// The registry comes first and names the groups; those that are made meanwhile are not saved. The
-/// ranges come from one snapshot, several at once. A cluster that is too old for snapshots makes a
-/// cut, which holds all of a transaction or nothing of it, and is read one range at a time.
+/// ranges come from one snapshot, several at once.
 class Saver {
  public:
   enum class Extent : uint8_t {
@@ -51,7 +50,7 @@ class Saver {
     /// explicit groups have been saved, and only if the cluster has ranges and they are saved.
     std::function<MaybeFailure(Snapshot&)> take_snapshot;
     std::function<void()> release_snapshot;  ///< After the last read at a snapshot. May be null.
-    /// Fails if the first snapshot cannot be taken or expires, and uses no other one and no cut.
+    /// Fails if the first snapshot cannot be taken or expires, and uses no other one.
     bool needs_first_snapshot = false;
     /// Called when all other files are durable. An error leaves no backup. May be null.
     std::function<Status()> before_manifest;
@@ -72,13 +71,10 @@ class Saver {
  private:
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
-  Status save_from_cut();
-  /// Continues without a snapshot or a cut if that is allowed; otherwise returns the error.
+  /// Continues without a snapshot if that is allowed; otherwise returns the error.
   Status save_one_by_one(const Status& why);
-  Status save_cut(const std::vector<KeptRange>& ranges);
   /// `snapshot` is a Snapshot::parameter(), or empty. After an error no file of a range is left.
   Status save_ranges(const std::string& snapshot);
-  Status drop_last_file();
   bool accepts_missing_groups() const { return options_.extent != Extent::kWhole; }
   bool accepts_missing() const { return options_.extent == Extent::kReachable; }
 

@@ -51,7 +51,7 @@ class SnapshotHolder {
                  const SnapshotOptions& options = {});
   ~SnapshotHolder();
 
-  /// Releases the snapshot before it. On an old cluster the failure is_too_old().
+  /// Releases the snapshot before it.
   MaybeFailure take(const KeySpan& span, Snapshot& taken);
   /// If the cluster cannot be reached, the snapshot is left to expire.
   void release();

@@ -53,7 +53,7 @@ bool takes_requests(const agent::Record& record) { return !record.location_id.em
 std::string obstacle_to_request(client::Client& client, const agent::Record& record) {
   const bool has_no_agent = agent::has_no_agent(record);
   // An agent that makes no progress leaves its turn vacant, but keeps reporting its error.
-  if (record.is_failing && (record.follower.empty() || !has_no_agent)) return record.last_error;
+  if (record.is_failing && (record.agent.empty() || !has_no_agent)) return record.last_error;
   if (has_no_agent) {
     return "no backup agent is running, so start it. Only if you have given up this backup, run "
            "multiraftctl backup forget " +
@@ -129,10 +129,6 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
                                                "; multiraftctl backup list shows them");
     }
   }
-  if (std::ranges::any_of(records, [](const auto& each) { return !each.has_details; })) {
-    return session.fail(Exit::kUnavailable,
-                        "requests for a base need cluster version 6" MR_UPGRADE_ADVICE);
-  }
   const bool is_point = arguments.has("point");
   if (is_point && !std::ranges::all_of(records, &agent::Record::has_checks)) {
     return session.fail(Exit::kUnavailable,
@@ -158,8 +154,8 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
       return session.judge_write(*failure).exit;
     }
     session.complain((is_point ? "requested a restore point of " : "requested a base of ") + name +
-                     (record.follower.empty() ? ", but no agent is running: start it"
-                                              : "; `backup status` shows when it is saved"));
+                     (record.agent.empty() ? ", but no agent is running: start it"
+                                           : "; `backup status` shows when it is saved"));
   }
   if (!arguments.has("wait")) return Exit::kOk;
   for (const agent::Record& record : records) {
@@ -252,8 +248,7 @@ std::string summary_of_damage(const std::vector<Status>& problems) {
 }
 
 void explain_unreported(Session& session, const backup::MaybeFailure& failure) {
-  if (!failure || backup::is_too_old(*failure) || backup::has_code(*failure, "no_such_backup"))
-    return;
+  if (!failure || backup::has_code(*failure, "no_such_backup")) return;
   warn_of_unreported(session, agent::is_wrong_location(*failure)
                                   ? "the cluster's backup of this name is in another location"
                                   : backup::status_of(*failure).message());

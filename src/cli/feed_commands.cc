@@ -131,7 +131,6 @@ backup::FeedOptions reading_options(const Arguments& arguments, const ChangePrin
           .is_exclusive = asks_for_feed || arguments.has("position-file"),
           .takes_over = arguments.has("take-over"),
           .reports_idle = arguments.has("idle"),
-          .needs_options = asks_for_feed || arguments.has("idle") || arguments.has("progress"),
           .former_position = printer.former_position()};
 }
 
@@ -170,11 +169,9 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
   if (opened) opened = printer.choose_progress(arguments);
   if (!opened) return session.refuse_usage(opened.message());
   session.spread_load();
-  CommandSnapshots snapshots(session);
   const std::unique_ptr<client::Client> ack_client = session.another_client();
   const backup::FeedOptions options = reading_options(arguments, printer);
-  backup::FeedReader reader(session.client(), *ack_client, snapshots.holder(),
-                            session.environment(), options, printer);
+  backup::FeedReader reader(session.client(), *ack_client, session.environment(), options, printer);
   backup::Failure end = reader.run(printer.first_position());
   for (int failed = 0; backup::is_history_gone(end) && arguments.has("reset-if-lost");) {
     failed = printer.is_in_first_copy() || reader.owes_reset() ? failed + 1 : 0;

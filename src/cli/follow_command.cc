@@ -125,18 +125,18 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   // An idle stream has a heartbeat every ten seconds, so a longer silence is a node that hangs.
   client::Options limits = session.options().client;
   limits.silence_timeout_ms = std::min<int64_t>(limits.silence_timeout_ms, 15'000);
-  agent::Agent follower(
+  agent::Agent process(
       [&] { return std::make_unique<backup::Clients>(env, session.access(), limits); }, **location,
       std::move(*options));
   // Kubernetes and the unit for systemd kill the process after 30 seconds.
   constexpr unsigned kClosingSeconds = agent::kLastPointPatienceNs / env::kSecond + 5;
   const auto close = [&] {
-    set_status_after_cleanup(static_cast<int>(follower.close() ? Exit::kOk : Exit::kFailure));
+    set_status_after_cleanup(static_cast<int>(process.close() ? Exit::kOk : Exit::kFailure));
   };
   const ExitCleanup cleanup(env, close, kClosingSeconds);
-  backup::Failure end = follower.run();
+  backup::Failure end = process.run();
   stop_if_exiting();
-  (void)follower.close();
+  (void)process.close();
   if (end.status().code() == StatusCode::kWrongNode) {
     return session.fail(
         Exit::kPrecondition,
@@ -185,7 +185,7 @@ void report_saved(Session& session, const storage::Storage& location,
   if (max_age_seconds > 0) report.max_age_seconds = max_age_seconds;
   agent::Record record;
   const backup::MaybeFailure failure = agent::send_report(session.client(), report, record);
-  if (!failure || backup::is_too_old(*failure)) return;
+  if (!failure) return;
   session.complain("the backup is complete, but health will not show it: " +
                    backup::status_of(*failure).message());
 }

@@ -8,10 +8,9 @@
 namespace multiraft::rest {
 
 void list_restores(Call& call) {
-  call.context.admin.list_restores(
-      json_if_ok(std::move(call.exchange), [](const registry::Restores& restores) {
-        return backup::restores_json({.is_recorded = true, .restores = restores}) + "\n";
-      }));
+  call.context.admin.list_restores(json_if_ok(
+      std::move(call.exchange),
+      [](const registry::Restores& restores) { return backup::restores_json(restores) + "\n"; }));
 }
 
 void update_restore(Call& call) {

@@ -1,74 +1,16 @@
-"""Backups that take hours, and restores that meet a node that is down or an uneven cluster."""
+"""Cuts, and restores that meet a node that is down or an uneven cluster."""
 
-import collections
 import pathlib
 import subprocess
-import urllib.parse
 from collections.abc import Callable
 
 import pytest
-from harness import BIN, STEADY, Cluster, eventually
-from preload import preload
+from harness import BIN, Cluster, eventually
 from test_backup import ctl
 from test_backup_faults import one_node, proxy, write
 from test_restore_state import relay, restore, states
 
 NewCluster = Callable[..., Cluster]
-
-# Each byte in the file CLOCK_FILE puts the monotonic clocks one minute ahead.
-JUMPING_CLOCK = """
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-
-int clock_gettime(clockid_t clock, struct timespec* now) {
-  const int result = (int)syscall(SYS_clock_gettime, clock, now);
-  const char* path = getenv("CLOCK_FILE");
-  struct stat file;
-  if ((clock == CLOCK_MONOTONIC || clock == CLOCK_BOOTTIME) && path && stat(path, &file) == 0) {
-    now->tv_sec += 60 * file.st_size;
-  }
-  return result;
-}
-"""
-
-
-@pytest.mark.smoke
-def test_Save_WhoseFirstRangeTakesLong_KeepsItsCut_WhichExpiresWithoutIt(
-        new_cluster: NewCluster, tmp_path: pathlib.Path) -> None:
-    clock = tmp_path / "clock"
-    node = new_cluster(flags=STEADY).add(1)
-    node.env = {**preload(tmp_path / "clock.so", JUMPING_CLOCK), "CLOCK_FILE": str(clock)}
-    node.start().wait_ready()
-    ctl(node, "range", "split", "m")
-    eventually(lambda: len(node.ask("GET", "/v1/ranges").json()["ranges"]) == 2, "two ranges")
-    unused = node.ask("POST", "/v1/ranges/cut").json()["ranges"][0]
-    seen: collections.Counter[str] = collections.Counter()
-
-    def await_renewal() -> None:
-        # A renewal that is counted next may have reached the node before the clock has jumped.
-        wanted = seen["renew"] + 2
-        eventually(lambda: seen["renew"] >= wanted, "a renewal")
-
-    def delay_first_range(_: str, target: str) -> tuple[int, str, bytes] | None:
-        if target == "/v1/snapshots":  # As an older node does, so that the command makes a cut.
-            return 404, "application/problem+json", b'{"code":"no_such_path"}'
-        step = urllib.parse.urlsplit(target).path.rpartition("/")[2]
-        seen[step] += 1
-        if step == "backup" and "view=" in target and not clock.exists():
-            for minutes in (10, 20):
-                clock.write_bytes(bytes(minutes))
-                await_renewal()
-        return None
-
-    with proxy(node, delay_first_range) as front:
-        ctl(front, "--timeout", 120, "backup", "save", tmp_path / "backup")
-    assert seen["cut"] == 1 and clock.stat().st_size == 20
-    # A renewal would keep this cut too, so the test cannot poll.
-    renew = "/v1/groups/{id}/backup/renew?view={view}&keeper={keeper}".format(**unused)
-    assert node.request("POST", renew).status == 409
 
 
 def test_Renewal_ReachesTheKeeperThroughAnyNode(cluster: Cluster) -> None:

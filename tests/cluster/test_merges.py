@@ -154,8 +154,8 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     class MergesAfterTheFirstRange(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            body = b'{"code":"upgrade_needed"}' if self.path == "/v1/snapshots" else b""
-            self.send_response(503 if body else 501)
+            body = b'{"code":"unavailable"}'
+            self.send_response(503)
             self.send_header("Content-Type", "application/problem+json")
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
@@ -176,7 +176,7 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     with http.server.HTTPServer(("127.0.0.1", 0), MergesAfterTheFirstRange) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{proxy.server_port}"
-        # The proxy refuses snapshots and cuts, so the ranges are saved one by one.
+        # The proxy refuses snapshots, so the ranges are saved one by one.
         ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial",
             "--parallel", "1", status=8)
         proxy.shutdown()

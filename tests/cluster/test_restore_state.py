@@ -344,21 +344,15 @@ def test_RunThatWasTakenOver_BringsNoDeletedKeyBack(new_cluster, saved):
     assert [node.ask("GET", f"/v1/kv/{key}").status for key in "nz"] == [200, 404]
 
 
-@pytest.mark.parametrize("is_recorded", [True, False])
-def test_Restore_KeepsNewerKeysWithLowerRevisions(new_cluster, saved, is_recorded):
+def test_Restore_KeepsNewerKeysWithLowerRevisions(new_cluster, saved):
     node = one_node(new_cluster)
     ctl(node, "group", "create", 7, 1)
     paths = ("/v1/groups/7/kv/k", "/v1/kv/z")
     for path in paths:
         assert node.ask("PUT", path, b"new").status == 204
 
-    def as_old_release(path, _):
-        return not is_recorded and path == "/v1/restores" and (404, "no_such_path")
-
-    with relay([node], as_old_release) as front:
-        restore(front, saved, "--merge", "--other-cluster")
+    restore(node, saved, "--merge", "--other-cluster")
     assert [node.ask("GET", path).body for path in (*paths, "/v1/kv/n")] == [b"new", b"new", b"v"]
-    assert any(LAST_PIECE in body for _, body in front.pieces) == is_recorded
     assert not node.ask("GET", "/v1/placement").json()["paused"]
 
 

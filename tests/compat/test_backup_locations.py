@@ -80,9 +80,11 @@ def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(
     newest = {**follow(location, node, log, clock), "group": "second"}
     # A new base would hide that the follower could not use the recorded position.
     assert bases_of(location, node) == bases
+    records = get_json(node, "/v1/backups")["backups"]
+    (record,) = (each for each in records if each["location"].split()[0] == location.words[0])
+    # A location of 0.4.0 had no id, so this shows that the agent has converted it.
+    assert record["location_id"]
     if release.name not in BEFORE_0_5:
-        records = get_json(node, "/v1/backups")["backups"]
-        (record,) = (each for each in records if each["location"].split()[0] == location.words[0])
         assert record["keep"] == KEEP_S
     location.run(node, "verify")
     for point in (*expected["points"][name], newest):

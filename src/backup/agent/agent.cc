@@ -325,19 +325,11 @@ backup::MaybeFailure Agent::check_succession(const Segments& segments, const Rec
                 storage_.describe("") + refusal_text(succession, epoch, record.cluster_epoch));
 }
 
-/// With an id in it, 0.4.0 refuses the location, whose new directories it would not see. The id
-/// therefore waits until the cluster can no longer be downgraded.
+/// A location of 0.4.0 gets its id here, before any directory with a sequence number. That release
+/// would not see such directories, and refuses a location with an id.
 backup::MaybeFailure Agent::store_identity(Identity& identity) {
-  const Result<uint64_t> last_sequence = read_last_sequence(storage_);
-  if (!last_sequence) return storage_error(last_sequence.status());
-  const bool keeps_first_format =
-      identity.id.empty() && *last_sequence == 0 && !reporter_.record().has_details;
-  if (keeps_first_format) {
-    const auto stored = read_identity(storage_);
-    if (stored && *stored == identity) return std::nullopt;
-  }
   env::Environment& env = clients_->environment();
-  while (!keeps_first_format && identity.id.size() < 32) {
+  while (identity.id.size() < 32) {
     absl::StrAppend(&identity.id, absl::Hex(env.random_u64(), absl::kZeroPad16));
   }
   const Status written = storage::write_small(storage_, kIdentityFile, encode(identity));

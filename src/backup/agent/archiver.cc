@@ -115,7 +115,6 @@ env::MonotonicTime Archiver::save_base_if_due() {
   using Outcome = BasePacing::Outcome;
   const env::MonotonicTime began = clock_.now();
   const Record record = place_.reporter.record();
-  if (record.has_details) place_.note_final_upgrade();
   std::optional<Reason> reason;
   {
     const MutexLock lock(mutex_);

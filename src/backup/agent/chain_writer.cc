@@ -86,7 +86,7 @@ Result<uint64_t> ChainWriter::label_of(const std::string& cluster_time) {
                   "a checkpoint has no valid time; check the endpoint and any proxy before it");
   }
   const uint64_t latest_ms = place_.latest_ms;
-  if (*time_ms + kClockSpreadMsMax >= latest_ms || place_.keeps_first_format()) {
+  if (*time_ms + kClockSpreadMsMax >= latest_ms) {
     return std::max(*time_ms, latest_ms + 1);
   }
   ++place_.clock_falls;

@@ -34,14 +34,12 @@ const SavedArchive* find_archive(const Catalog& catalog, const std::string& dire
 
 }  // namespace
 
-GroupPlanner::GroupPlanner(const FollowOptions& options, bool keeps_first_format,
-                           env::MonotonicTime now)
+GroupPlanner::GroupPlanner(const FollowOptions& options, env::MonotonicTime now)
     : options_(options),
       every_ns_(options.groups_every_ns),
       list_every_ns_(
           static_cast<int64_t>(std::clamp<uint64_t>(options.max_age_seconds / 5, 1, 60)) *
           env::kSecond),
-      keeps_first_format_(keeps_first_format),
       list_at_(now + list_every_ns_) {}
 
 void GroupPlanner::take_stock(const Catalog& catalog, const RestorePlan* plan,
@@ -156,12 +154,10 @@ uint64_t GroupPlanner::current_ms(GroupId group) const {
 }
 
 bool GroupPlanner::is_large(const GroupCopy& copy) const {
-  return copy.file.bytes >= kLargeGroupBytes && !keeps_first_format_;
+  return copy.file.bytes >= kLargeGroupBytes;
 }
 
 int64_t GroupPlanner::probe_interval_ns() const {
-  // Each set of that format has a copy of every group.
-  if (keeps_first_format_) return every_ns_;
   uint64_t bytes = 0;
   for (const auto& [group, copy] : copies_) bytes += is_large(copy) ? 0 : copy.file.bytes;
   return std::min(every_ns_,
@@ -351,7 +347,7 @@ bool GroupPlanner::is_access_saved(const Record& record) const {
 
 bool GroupPlanner::begin_access(const Record& record, env::MonotonicTime now) {
   MR_ASSERT(!is_saving_access_);
-  if (!has_base() || !record.has_checks || keeps_first_format_ || now < access_at_) return false;
+  if (!has_base() || !record.has_checks || now < access_at_) return false;
   if (is_access_saved(record)) return false;
   if (now >= access_at_ + kAccessCalmNs) access_pauses_.reset();
   is_saving_access_ = true;

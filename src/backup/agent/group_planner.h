@@ -61,7 +61,7 @@ class GroupPlanner {
   };
 
   /// `options` outlive it.
-  GroupPlanner(const FollowOptions& options, bool keeps_first_format, env::MonotonicTime now);
+  GroupPlanner(const FollowOptions& options, env::MonotonicTime now);
 
   // -- What the location has.
 
@@ -136,7 +136,6 @@ class GroupPlanner {
   const FollowOptions& options_;
   const int64_t every_ns_;
   const int64_t list_every_ns_;
-  const bool keeps_first_format_;
 
   std::map<GroupId, GroupCopy> copies_;
   GroupCopy users_;

@@ -31,7 +31,7 @@ class GroupWorld {
   uint64_t now_ms() const { return static_cast<uint64_t>(now.ns / env::kMillisecond); }
 
   void restart() {
-    planner.emplace(options_, /*keeps_first_format=*/false, now);
+    planner.emplace(options_, now);
     take_stock();
   }
   void take_stock() {
@@ -156,7 +156,7 @@ class GroupWorld {
 
 TEST(GroupPlanner, WithoutABase_NoRoundBegins) {
   const FollowOptions options;
-  GroupPlanner planner(options, /*keeps_first_format=*/false, {});
+  GroupPlanner planner(options, {});
   EXPECT_EQ(planner.next({86'400 * env::kSecond}), GroupPlanner::State::kIdle);
 }
 

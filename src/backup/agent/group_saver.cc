@@ -20,7 +20,7 @@ GroupSaver::GroupSaver(Workplace& place)
     : place_(place),
       clock_(place.env.clock()),
       registries_(place.storage),
-      planner_(place.options, place.keeps_first_format(), clock_.now()),
+      planner_(place.options, clock_.now()),
       rounds_(place.env, "backup-groups", [this] { return save_if_due(); }),
       access_(place.env, "backup-access", [this] { return save_access(); }),
       large_groups_(place.env, "backup-large", [this] { return save_large_group(); }) {}

@@ -197,7 +197,7 @@ Result<backup::Archive> GroupSet::write_files(storage::Storage& directory,
   std::vector<backup::GroupFetcher::Order> orders;
   for (const auto& [id, group] : written_.emplace(view).groups) {
     if (dispensable_.contains(id)) continue;
-    const bool may_skip = !place_.keeps_first_format() && !chosen.contains(id);
+    const bool may_skip = !chosen.contains(id);
     if (may_skip && unchanged_.contains(id)) {
       archive.unchanged.push_back({id, unchanged_.at(id)});
     } else if (failures_.contains(id) || (may_skip && has_copy(id))) {

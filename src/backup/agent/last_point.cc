@@ -27,8 +27,7 @@ class FirstCheckpoint final : public backup::FeedConsumer {
 
 }  // namespace
 
-Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshots,
-                              const ChainEnd& end) {
+Result<Point> save_last_point(Workplace& place, const ChainEnd& end) {
   const auto stream_client = place.clients.make();
   const auto client = place.clients.make();
   ChainWriter chain(place);
@@ -39,8 +38,7 @@ Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshot
                                     .takes_over = true,
                                     .reports_idle = true};
   const backup::Failure failure =
-      backup::FeedReader(*stream_client, *client, snapshots, place.env, options, consumer)
-          .run(end.position);
+      backup::FeedReader(*stream_client, *client, place.env, options, consumer).run(end.position);
   if (!chain.has_chain() || chain.end().point.number == 0) return backup::status_of(failure);
   const Point last = chain.end().point;
   // Without this file, `inspect` only takes the pause before the point for an interruption.

@@ -3,13 +3,11 @@
 
 #include "backup/agent/chain_writer.h"
 #include "backup/agent/workplace.h"
-#include "backup/snapshot_holder.h"
 
 namespace multiraft::agent {
 
 /// Takes the feed over, and writes a segment with one point, which has all writes that were
 /// acknowledged before the call. Blocks until that is done or the turn ends.
-Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshots,
-                              const ChainEnd& end);
+Result<Point> save_last_point(Workplace& place, const ChainEnd& end);
 
 }  // namespace multiraft::agent

@@ -59,7 +59,7 @@ Result<bool> is_recorded_location(env::Environment& env, client::Client& client,
 bool has_no_agent(const Record& record) {
   // An agent reports at least every five seconds. One that was killed stays in the record.
   constexpr uint64_t kSilenceMs = 15'000;
-  return record.follower.empty() ||
+  return record.agent.empty() ||
          (record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < record.now_ms);
 }
 

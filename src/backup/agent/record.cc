@@ -52,14 +52,13 @@ Record record_from(const responses::BackupRecord& shown) {
       .name = shown.name,
       .location = shown.location,
       .location_id = shown.location_id.value_or(""),
-      .follower = shown.follower,
+      .agent = shown.follower,
       .reports = shown.reports,
       .reported_ms = reported_time(shown.reported_at),
       .max_age_seconds = shown.max_age,
       .period = {reported_time(shown.oldest_point), reported_time(shown.restore_point)},
       .is_stale = shown.stale,
       .now_ms = reported_time(shown.now),
-      .has_details = shown.detailed.value_or(false),
       .keep_seconds = shown.keep.value_or(0),
       .base_ms = reported_time(shown.base_at),
       .users_ms = reported_time(shown.users_at),
@@ -116,17 +115,6 @@ void put_seconds(boost::json::object& body, const char* name, std::optional<uint
   if (seconds) body[name] = std::min<uint64_t>(*seconds, UINT32_MAX);
 }
 
-/// The fields that 0.4.0 knows, apart from the period.
-boost::json::object basic_fields(const Report& report) {
-  boost::json::object body;
-  if (report.location) body["location"] = *report.location;
-  if (report.follower) body["follower"] = *report.follower;
-  if (!report.replaces.empty()) body["replaces"] = report.replaces;
-  if (report.restore_point_ms != 0) body["restore_point"] = time_text(report.restore_point_ms);
-  put_seconds(body, "max_age", report.max_age_seconds);
-  return body;
-}
-
 void put_groups(boost::json::object& body, std::vector<SavedGroup> groups) {
   body["group_count"] = groups.size();
   // The order among groups without a copy must not change, or they would never grow old.
@@ -142,10 +130,13 @@ void put_groups(boost::json::object& body, std::vector<SavedGroup> groups) {
 }
 
 boost::json::object all_fields(const Report& report) {
-  boost::json::object body = basic_fields(report);
+  boost::json::object body;
+  if (report.location) body["location"] = *report.location;
+  if (report.agent) body["follower"] = *report.agent;
+  if (!report.replaces.empty()) body["replaces"] = report.replaces;
+  if (report.restore_point_ms != 0) body["restore_point"] = time_text(report.restore_point_ms);
+  put_seconds(body, "max_age", report.max_age_seconds);
   if (!report.location_id.empty()) body["location_id"] = report.location_id;
-  // An agent that sends no new field would be taken for one of 0.4.0.
-  if (report.follower || !report.renews_turn) body["renews_turn"] = report.renews_turn;
   put_seconds(body, "base_max_age", report.base_max_age_seconds);
   put_seconds(body, "groups_max_age", report.groups_max_age_seconds);
   put_seconds(body, "keep", report.keep_seconds);
@@ -186,26 +177,16 @@ boost::json::object check_fields(const Report& report) {
   return checks;
 }
 
-/// Only a node of an earlier release refuses a field. Others drop what the cluster version lacks.
+/// A node of 0.5.0 refuses the field `checks`. Later ones drop what the cluster version lacks.
 bool has_unknown_field(const Result<client::Response>& response) {
   return response && response->status == 400 &&
          response->body.find("unknown field") != std::string::npos;
 }
 
-/// A cluster below version 6 refuses these requests with 503, which the client would keep retrying.
-Result<bool> records_details(client::Client& client) {
-  const Result<uint64_t> version = backup::ask_cluster_version(client);
-  if (!version) return version.status();
-  return has_feature(*version, Feature::kBackupDetails);
-}
-
 backup::MaybeFailure send_event(client::Client& client, const std::string& name,
                                 const boost::json::object& event, Record& record) {
-  const Result<bool> is_supported = records_details(client);
-  if (!is_supported) return is_supported.status();
-  client::Request request = json_request("POST", record_path(name) + "/events", event);
-  request.retry = *is_supported;
-  return take_record(client.call(std::move(request)), record);
+  return take_record(client.call(json_request("POST", record_path(name) + "/events", event)),
+                     record);
 }
 
 }  // namespace
@@ -230,15 +211,6 @@ backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& r
 }
 
 backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record) {
-  if (!report.renews_turn) {
-    // Below cluster version 6, each report renews the turn, so the holder has to stay silent.
-    std::optional<Record> known;
-    if (backup::MaybeFailure failure = read_record(client, report.name, known)) return failure;
-    if (known && !known->has_details && known->follower == report.follower) {
-      record = std::move(*known);
-      return std::nullopt;
-    }
-  }
   const std::string path = record_path(report.name);
   boost::json::object body = all_fields(report);
   body["checks"] = check_fields(report);
@@ -247,16 +219,7 @@ backup::MaybeFailure send_report(client::Client& client, const Report& report, R
     body.erase("checks");
     response = client.call(json_request("PUT", path, body));
   }
-  if (has_unknown_field(response)) {
-    body = basic_fields(report);
-    const uint64_t newest_ms = report.period ? report.period->newest_ms : 0;
-    if (newest_ms != 0) body["restore_point"] = time_text(newest_ms);
-    response = client.call(json_request("PUT", path, body));
-  }
-  if (backup::MaybeFailure failure = take_record(std::move(response), record)) return failure;
-  const bool is_report_dated = record.reports == 1 || record.period.newest_ms != 0;
-  if (record.now_ms == 0 && is_report_dated) record.now_ms = record.reported_ms;
-  return std::nullopt;
+  return take_record(std::move(response), record);
 }
 
 bool is_turn_taken(const backup::Failure& failure) { return backup::has_code(failure, "conflict"); }
@@ -312,9 +275,6 @@ backup::MaybeFailure expect_backup(client::Client& client, const std::string& so
   // The registry has made this record, unless a backup has begun or an operator has deleted it.
   const std::string name = "restored";
   std::optional<Record> record;
-  const Result<bool> is_supported = records_details(client);
-  if (!is_supported) return is_supported.status();
-  if (!*is_supported) return std::nullopt;
   if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
   if (!record) return std::nullopt;
   Result<client::Response> response = client.call(

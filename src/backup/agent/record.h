@@ -46,11 +46,9 @@ struct Report {
   /// first one, and refuses any other. Empty until the agent has read or written it.
   std::string location_id{};
 
-  // -- The turn. If the record has an agent, either `follower` or `replaces` must name it.
-  std::optional<std::string> follower{};  ///< Empty text gives up the turn.
+  // -- The turn. If the record has an agent, either `agent` or `replaces` must name it.
+  std::optional<std::string> agent{};  ///< Empty text gives up the turn.
   std::string replaces{};
-  /// False leaves Record::reports as it is, so that a standby takes over.
-  bool renews_turn = true;
 
   // -- What the agent promises. 0 promises nothing.
   std::optional<uint64_t> max_age_seconds{};         ///< Of the newest restore point.
@@ -96,17 +94,15 @@ struct Record {
   std::string name{};
   std::string location{};
   std::string location_id{};
-  std::string follower{};
+  std::string agent{};
   uint64_t reports = 0;
   uint64_t reported_ms = 0;  ///< Until there is a restore point, that of the first report.
   uint64_t max_age_seconds = 0;
-  RestorablePeriod period{};  ///< Without details, only `newest_ms` is known.
+  RestorablePeriod period{};
   bool is_stale = false;
-  /// The clock of the node that has responded. 0 if it runs 0.4.0 and the response does not tell.
+  /// The clock of the node that has responded.
   uint64_t now_ms = 0;
 
-  /// False below cluster version 6, where the record has none of the following.
-  bool has_details = false;
   uint64_t keep_seconds = 0;
   uint64_t base_ms = 0;
   uint64_t users_ms = 0;
@@ -148,8 +144,7 @@ backup::MaybeFailure read_record(client::Client& client, const std::string& name
 /// For an agent that cannot read its name from the location, and looks for its `location`.
 backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records);
 
-/// Creates the record if there is none, and sets `record` to its state afterwards. A cluster below
-/// version 6 gets only the fields that 0.4.0 knows.
+/// Creates the record if there is none, and sets `record` to its state afterwards.
 backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record);
 /// Another agent has the turn, or the cluster has too many records to add one.
 bool is_turn_taken(const backup::Failure& failure);
@@ -164,8 +159,7 @@ bool is_wrong_head(const backup::Failure& failure);
 /// for the name that it has guessed, when its location turns out to have another one.
 backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name);
 
-// -- These need no turn, and create no record. Below cluster version 6, they fail in a way that
-// backup::is_too_old() recognizes.
+// -- These need no turn, and create no record.
 
 backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
 /// Needs a record with Record::has_checks.
@@ -179,7 +173,7 @@ backup::MaybeFailure report_verification(client::Client& client, const std::stri
                                          bool needs_base = true);
 
 /// After a full restore from the continuous backup at `source`: makes the lack of a backup degrade
-/// the cluster's health, instead of being a notice. Below cluster version 6, it does nothing.
+/// the cluster's health, instead of being a notice.
 backup::MaybeFailure expect_backup(client::Client& client, const std::string& source);
 
 }  // namespace multiraft::agent

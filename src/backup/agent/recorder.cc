@@ -14,8 +14,7 @@ namespace {
 
 /// A feed has no checkpoints while nothing changes. Its `idle` events then become restore points at
 /// this interval, so an idle backup stays recent for health, and one whose stream has stalled does
-/// not. Below cluster version 6 the agent connects again instead, which brings a checkpoint, and
-/// also shows when the cluster has been upgraded.
+/// not.
 constexpr int64_t kIdleRefreshNs = kIdleRefreshMs * env::kMillisecond;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
 
@@ -111,7 +110,7 @@ backup::MaybeFailure Recorder::read_feed() {
     if (const auto has_turn = place_.confirm_turn(); !has_turn) return has_turn.status();
     if (is_finishing_) return std::nullopt;
     backup::FeedConsumer& consumer = *this;
-    reader_.emplace(*stream_client_, *client_, snapshots_, place_.env,
+    reader_.emplace(*stream_client_, *client_, place_.env,
                     backup::FeedOptions{.name = place_.identity.name,
                                         .checkpoint_ns = place_.options.every_ns,
                                         .takes_over = true,
@@ -148,7 +147,7 @@ backup::MaybeFailure Recorder::read_feed() {
 }
 
 /// The feed keeps only the changes after its restart, so it comes before the snapshot. The reader
-/// makes it compact as soon as the cluster allows that.
+/// makes it compact.
 backup::MaybeFailure Recorder::prepare_feed() {
   const std::string path = "/v1/feeds/" + client::percent_encode(place_.identity.name);
   Result<client::Response> response = client_->call({"PUT", path, {}, "{}", "application/json"});
@@ -212,7 +211,7 @@ Status Recorder::save_last_changes() {
       const MutexLock lock(mutex_);
       end = end_;
     }
-    if (end) last = save_last_point(place_, snapshots_, *end);
+    if (end) last = save_last_point(place_, *end);
   }
   if (!last) return last.status();
   archiver_.note_point(*last);
@@ -237,11 +236,7 @@ Status Recorder::resume(const std::string& /*position*/) {
 /// scan of a compact feed can take long before it finds a change, so it gets its checkpoint first.
 Status Recorder::take(std::span<const backup::KeyChange> changes) {
   place_.reporter.note_activity();
-  const bool is_watch = !reader_->has_own_stream();
-  const bool is_stale = is_watch && place_.env.clock().now() >= refresh_at_;
-  const bool may_interrupt = is_caught_up_ || (is_watch && changes.empty());
-  is_interrupted_ =
-      may_interrupt && !chain_.has_changes() && (is_stale || archiver_.wants_snapshot());
+  is_interrupted_ = is_caught_up_ && !chain_.has_changes() && archiver_.wants_snapshot();
   if (is_interrupted_ || is_finishing_)
     return {StatusCode::kCancelled, "the stream is interrupted"};
   const Status added = chain_.add(changes);
@@ -257,7 +252,7 @@ Status Recorder::checkpoint(const backup::Checkpoint& checkpoint) {
   point_requests_.note_point(chain_.end().point);
   is_caught_up_ = true;
   if (std::exchange(is_outage_noted_, false)) place_.options.log("the cluster is available again");
-  return reader_->has_own_stream() ? resume(checkpoint.position) : Status::ok();
+  return resume(checkpoint.position);
 }
 
 Status Recorder::note_idle(const backup::Checkpoint& checkpoint) {

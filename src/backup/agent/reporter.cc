@@ -19,10 +19,9 @@ constexpr int64_t kSilencePatienceNs = 30 * env::kSecond;
 constexpr int kPatienceDoublingsMax = 7;
 
 /// Until there is a restore point, the record has only the time of the first report.
-bool has_been_silent(const Record& record, env::Clock& clock) {
+bool has_been_silent(const Record& record) {
   constexpr uint64_t kSilenceMs = 15'000;
-  const uint64_t now_ms = record.now_ms != 0 ? record.now_ms : wall_ms(clock);
-  return record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < now_ms;
+  return record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < record.now_ms;
 }
 
 }  // namespace
@@ -36,9 +35,7 @@ Reporter::Reporter(const backup::Clients& clients, const FollowOptions& options)
       client_(clients.make(kReportTimeoutMs)),
       thread_(clients.environment().start_executor("backup-report")) {}
 
-backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
-                                    const std::string& replaces) {
-  constexpr uint64_t kLeadMsMax = 600'000;
+backup::MaybeFailure Reporter::send(std::optional<std::string> agent, const std::string& replaces) {
   Report report;
   {
     const MutexLock lock(mutex_);
@@ -46,15 +43,10 @@ backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
     // An earlier agent's error stays until something has worked.
     if (has_written_) report.error = "";
     if (!errors_.empty()) report.error = errors_.begin()->second;
-    // Below cluster version 6, a point from the future could never be taken back.
-    if (!record_.has_details && record_.now_ms != 0 && report.period &&
-        report.period->newest_ms > record_.now_ms + kLeadMsMax) {
-      report.period.reset();
-    }
   }
   report.name = name_;
   report.location = options_.location;
-  report.follower = std::move(follower);
+  report.agent = std::move(agent);
   report.replaces = replaces;
   report.max_age_seconds = options_.max_age_seconds;
   report.base_max_age_seconds = options_.max_age_of_copies(options_.base_every_ns);
@@ -123,20 +115,20 @@ backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<vo
 }
 
 bool Reporter::is_free(const Record& record) {
-  const std::string& follower = record.follower;
-  is_standing_by_ = !follower.empty() && follower != id_;
+  const std::string& agent = record.agent;
+  is_standing_by_ = !agent.empty() && agent != id_;
   if (is_standing_by_) {
     const env::MonotonicTime now = clock_.now();
     const int64_t patience_ns = kMissedReportsMax * interval_ns_;
     // Clocks are trusted only once, so that wrong ones cannot make two agents take turns.
-    const bool has_long_ended = other_follower_.empty() && has_been_silent(record, clock_);
-    if (follower != other_follower_ && !has_long_ended) {
-      options_.log("standing by for agent " + follower + " of " + record.location +
+    const bool has_long_ended = other_agent_.empty() && has_been_silent(record);
+    if (agent != other_agent_ && !has_long_ended) {
+      options_.log("standing by for agent " + agent + " of " + record.location +
                    ", and taking over when it has not reported for " +
                    rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
     }
-    if (follower != other_follower_ || record.reports != other_reports_) other_seen_at_ = now;
-    other_follower_ = follower;
+    if (agent != other_agent_ || record.reports != other_reports_) other_seen_at_ = now;
+    other_agent_ = agent;
     other_reports_ = record.reports;
     if (!has_long_ended && now - other_seen_at_ < patience_ns) return false;
   }
@@ -144,7 +136,7 @@ bool Reporter::is_free(const Record& record) {
 }
 
 backup::MaybeFailure Reporter::try_to_acquire(const std::optional<Record>& record) {
-  backup::MaybeFailure failure = send(id_, record ? record->follower : "");
+  backup::MaybeFailure failure = send(id_, record ? record->agent : "");
   is_active_ = !failure;
   if (!failure || !is_turn_taken(*failure)) return failure;
   // Either another agent was faster, or the cluster has too many records to add this one.
@@ -181,7 +173,7 @@ Status Reporter::report() {
       if (!are_writes_failing_) restart_patience();
       return backup::status_of(*unread);
     }
-    if (record && record->follower != id_) return give_up();
+    if (record && record->agent != id_) return give_up();
   }
   const bool was_vacant = is_vacant_;
   {
@@ -266,7 +258,7 @@ Status Reporter::confirm() {
 
 uint64_t Reporter::last_time_ms() const {
   const MutexLock lock(mutex_);
-  return record_.now_ms != 0 ? record_.now_ms : record_.reported_ms;
+  return record_.now_ms;
 }
 
 void Reporter::release() {

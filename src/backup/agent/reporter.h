@@ -97,8 +97,8 @@ class Reporter {
   bool is_free(const Record& record);
   /// Nothing if it has become the active agent, or has to keep waiting.
   backup::MaybeFailure try_to_acquire(const std::optional<Record>& record);
-  /// Without `follower`, the report leaves the turn as it is.
-  backup::MaybeFailure send(std::optional<std::string> follower, const std::string& replaces);
+  /// Without `agent`, the report leaves the turn as it is.
+  backup::MaybeFailure send(std::optional<std::string> agent, const std::string& replaces);
   Status report();
   void schedule_report();
   void restart_patience() MR_REQUIRES(mutex_);
@@ -129,7 +129,7 @@ class Reporter {
   bool was_refused_ = false;
   std::function<void()> on_lost_;
   env::TimerId timer_ = 0;
-  std::string other_follower_;
+  std::string other_agent_;
   uint64_t other_reports_ = 0;
   env::MonotonicTime other_seen_at_;
   env::MonotonicTime accepted_at_;  ///< When the last successful report was sent.

@@ -55,8 +55,8 @@ class RetentionTest : public testing::Test {
   }
 
   /// Each agent lives for 20 seconds, which is too short for a second round.
-  void run_briefly(int followers, uint64_t keep_ms, bool is_killed) {
-    for (int i = 1; i <= followers; ++i) {
+  void run_briefly(int agents, uint64_t keep_ms, bool is_killed) {
+    for (int i = 1; i <= agents; ++i) {
       restart(keep_ms);
       env_.advance(20 * env::kSecond);
       if (i % 3 == 0) {

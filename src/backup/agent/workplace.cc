@@ -23,12 +23,6 @@ Workplace::Workplace(backup::Clients& own_clients, storage::Storage& location,
   if (lineage) guard_.emplace(storage, reporter, std::move(*lineage), nonce_);
 }
 
-void Workplace::note_final_upgrade() {
-  if (!keeps_first_format() || !clients.check_running()) return;
-  options.log("the cluster's upgrade is final, so the location gets the format of this release");
-  clients.stop();
-}
-
 Status Workplace::check_identity() {
   MR_RETURN_IF_ERROR(clients.check_running());
   const auto stored = read_identity(storage);
@@ -79,7 +73,6 @@ Result<RunId> Workplace::next_id(uint64_t time_ms) {
   MR_RETURN_IF_ERROR(check_identity());
   // A common nonce shows which segments a set belongs to, if the location ever has a fork.
   const uint32_t nonce = guard_ ? nonce_ : static_cast<uint32_t>(env.random_u64());
-  if (keeps_first_format()) return RunId{time_ms, nonce};
   const Result<uint64_t> last = read_last_sequence(storage);
   if (!last) return last.status();
   const MutexLock lock(mutex_);

@@ -28,13 +28,6 @@ class Workplace {
             const FollowOptions& own_options, Identity own_identity, BasePacing& own_pacing,
             std::optional<Lineage> lineage);
 
-  /// True while the cluster can be downgraded to 0.4.0, whose tools must then be able to continue
-  /// and restore the location. Directories have no sequence numbers, times never fall, and each set
-  /// has a copy of every group.
-  bool keeps_first_format() const { return identity.id.empty(); }
-  /// Ends the turn if the location still has the first format, so that the next one converts it.
-  void note_final_upgrade();
-
   /// Ends the turn if the location has lost its identity, as when its volume was unmounted, or if
   /// it has stayed with another cluster.
   Status check_identity();

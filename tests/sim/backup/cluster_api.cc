@@ -326,7 +326,7 @@ class Handler : private Route {
   }
 
   std::optional<Response> serve_restores() {
-    if (is("GET")) return respond(200, backup::restores_json({true, cluster_.view().restores()}));
+    if (is("GET")) return respond(200, backup::restores_json(cluster_.view().restores()));
     Result<registry::UpdateRestore> update = backup::parse_restore_update(request.body);
     if (!update) return problem(400, "bad_request", update.status().message());
     update->now_ms = cluster_.clock.now_ms();

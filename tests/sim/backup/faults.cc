@@ -32,7 +32,7 @@ int64_t Faults::choose_duration() {
                                    : scene_.random_units(1, 14);
 }
 
-Faults::Effect Faults::effect_on_one_follower() const {
+Faults::Effect Faults::effect_on_one_agent() const {
   return agents_.size() > 1 ? Effect::kHarmless : Effect::kMayStopBackup;
 }
 
@@ -58,13 +58,13 @@ void Faults::endure_with(T& setting, T faulty, T normal, const std::string& faul
 }
 
 void Faults::inject(Fault fault) {
-  AgentService& follower = agents_[scene_.random.below(agents_.size())];
-  if (fault <= Fault::kWriteOnce) return inject_in_storage(fault, follower);
+  AgentService& agent = agents_[scene_.random.below(agents_.size())];
+  if (fault <= Fault::kWriteOnce) return inject_in_storage(fault, agent);
   if (fault <= Fault::kFileCorruptUnverified) return damage_file(fault);
   if (fault == Fault::kUnmounted) return unmount();
-  if (fault <= Fault::kAllClocks) return shift_clocks(fault, follower);
-  if (fault <= Fault::kShortKeep) return inject_in_agents(fault, follower);
-  if (fault <= Fault::kFeedLost) return inject_in_cluster(fault, follower);
+  if (fault <= Fault::kAllClocks) return shift_clocks(fault, agent);
+  if (fault <= Fault::kShortKeep) return inject_in_agents(fault, agent);
+  if (fault <= Fault::kFeedLost) return inject_in_cluster(fault, agent);
   operate(fault);
 }
 
@@ -127,15 +127,15 @@ void Faults::use_time_in_gap() {
   last_pause_ms_ = clock.now_ms() + 60'000;
 }
 
-void Faults::inject_in_storage(Fault fault, AgentService& follower) {
+void Faults::inject_in_storage(Fault fault, AgentService& agent) {
   Location& location = scene_.location();
   switch (fault) {
     case Fault::kStorageDown:
       return endure_with(location.failure_chance, 1.0, 0.0, "the storage is down",
                          Effect::kMayStopBackup);
     case Fault::kStorageCutOff:
-      return endure_with(follower.machine.reaches_storage, false, true,
-                         follower.name() + " cannot reach the storage", effect_on_one_follower());
+      return endure_with(agent.machine.reaches_storage, false, true,
+                         agent.name() + " cannot reach the storage", effect_on_one_agent());
     case Fault::kStorageFlaky:
       return endure_with(location.failure_chance, scene_.random.chance(0.5) ? 0.02 : 0.2, 0.0,
                          "calls of the storage fail", Effect::kMayStopBackup);
@@ -206,7 +206,7 @@ void Faults::unmount() {
   const int64_t duration_ns = choose_duration();
   endure("the volume is unmounted", Effect::kMayStopBackup, duration_ns);
   if (below.contains(agent::kIdentityFile)) {
-    scene_.fail("LOST: a follower has begun a backup below the mount point");
+    scene_.fail("LOST: an agent has begun a backup below the mount point");
   }
   if (duration_ns > 2 * scene_.settings.max_age_ns && judge_.health_problem().empty()) {
     scene_.fail("LOST: health is ok although the volume is unmounted");
@@ -226,29 +226,28 @@ void Faults::await_verification() {
     judge_.note_verified();
 }
 
-void Faults::terminate(AgentService& follower, int64_t duration_ns) {
+void Faults::terminate(AgentService& agent, int64_t duration_ns) {
   const int64_t signalled_ns = scene_.now_ns();
-  const bool is_undisturbed =
-      is_only_fault() && agents_.size() == 1 && follower.has_run_for(kMinute);
-  follower.terminate(duration_ns);
-  endure(follower.name() + " is terminated", effect_on_one_follower(), duration_ns);
+  const bool is_undisturbed = is_only_fault() && agents_.size() == 1 && agent.has_run_for(kMinute);
+  agent.terminate(duration_ns);
+  endure(agent.name() + " is terminated", effect_on_one_agent(), duration_ns);
   if (is_undisturbed && duration_ns > kMinute)
-    judge_.expect_saved(signalled_ns, "the follower got SIGTERM then");
+    judge_.expect_saved(signalled_ns, "the agent got SIGTERM then");
 }
 
-void Faults::shift_clocks(Fault fault, AgentService& follower) {
+void Faults::shift_clocks(Fault fault, AgentService& agent) {
   constexpr std::array kErrorsNs = {3 * kSecond, 45 * kSecond, 3 * kMinute, 2 * kHour, 30 * kDay};
   const int64_t size_ns = kErrorsNs[scene_.random.below(kErrorsNs.size())];
   const int64_t error_ns = scene_.random.chance(0.5) ? size_ns : -size_ns;
   const auto set_error = [&](int64_t now_error_ns) {
     if (fault != Fault::kAgentClock) scene_.cluster().clock.set_error(now_error_ns);
     for (AgentService& each : agents_) {
-      if (fault == Fault::kAllClocks || (fault == Fault::kAgentClock && &each == &follower)) {
+      if (fault == Fault::kAllClocks || (fault == Fault::kAgentClock && &each == &agent)) {
         each.machine.clock_error_ns = now_error_ns;
       }
     }
   };
-  const std::string whose = fault == Fault::kAgentClock     ? follower.name() + "'s clock"
+  const std::string whose = fault == Fault::kAgentClock     ? agent.name() + "'s clock"
                             : fault == Fault::kClusterClock ? "the cluster's clock"
                                                             : "every clock";
   set_error(error_ns);
@@ -258,10 +257,10 @@ void Faults::shift_clocks(Fault fault, AgentService& follower) {
   set_error(0);
   // The record then keeps the wrong times.
   if (fault != Fault::kAgentClock && scene_.random.chance(0.3))
-    inject_in_agents(Fault::kKillAll, follower);
+    inject_in_agents(Fault::kKillAll, agent);
 }
 
-void Faults::inject_in_agents(Fault fault, AgentService& follower) {
+void Faults::inject_in_agents(Fault fault, AgentService& agent) {
   const int64_t duration_ns = choose_duration();
   const auto restart_with_keep = [this](int64_t keep_ns) {
     for (AgentService& each : agents_) {
@@ -271,16 +270,16 @@ void Faults::inject_in_agents(Fault fault, AgentService& follower) {
   };
   switch (fault) {
     case Fault::kKill:
-      follower.kill(duration_ns);
-      return endure(follower.name() + " is killed", effect_on_one_follower(), duration_ns);
+      agent.kill(duration_ns);
+      return endure(agent.name() + " is killed", effect_on_one_agent(), duration_ns);
     case Fault::kKillAll:
       for (AgentService& each : agents_) each.kill(duration_ns);
       return endure("all agents are killed", Effect::kMayStopBackup, duration_ns);
     case Fault::kTerminate:
-      return terminate(follower, duration_ns);
+      return terminate(agent, duration_ns);
     case Fault::kSuspend:
-      follower.suspend(duration_ns);
-      return endure(follower.name() + " is suspended", effect_on_one_follower(), duration_ns);
+      agent.suspend(duration_ns);
+      return endure(agent.name() + " is suspended", effect_on_one_agent(), duration_ns);
     default:
       // The location must know the intended period first.
       if (!judge_.health_problem().empty()) return;
@@ -290,11 +289,11 @@ void Faults::inject_in_agents(Fault fault, AgentService& follower) {
   }
 }
 
-void Faults::inject_in_cluster(Fault fault, AgentService& follower) {
+void Faults::inject_in_cluster(Fault fault, AgentService& agent) {
   Cluster& cluster = scene_.cluster();
   if (fault == Fault::kClusterCutOff) {
-    return endure_with(follower.machine.reaches_cluster, false, true,
-                       follower.name() + " cannot reach the cluster", effect_on_one_follower());
+    return endure_with(agent.machine.reaches_cluster, false, true,
+                       agent.name() + " cannot reach the cluster", effect_on_one_agent());
   }
   if (fault == Fault::kClusterFlaky) {
     return endure_with(cluster.failure_chance, 0.1, 0.0, "requests fail", Effect::kMayStopBackup);

@@ -27,20 +27,20 @@ class Faults {
   };
 
   void inject(Fault fault);
-  void inject_in_storage(Fault fault, AgentService& follower);
-  void inject_in_agents(Fault fault, AgentService& follower);
-  void inject_in_cluster(Fault fault, AgentService& follower);
+  void inject_in_storage(Fault fault, AgentService& agent);
+  void inject_in_agents(Fault fault, AgentService& agent);
+  void inject_in_cluster(Fault fault, AgentService& agent);
   void operate(Fault fault);
   void roll_back(Fault fault);
   void use_time_in_gap();
-  void shift_clocks(Fault fault, AgentService& follower);
+  void shift_clocks(Fault fault, AgentService& agent);
   void damage_file(Fault fault);
   void unmount();
   /// Gives the agent the time to notice that files are missing.
   void await_check();
   /// Gives it the time to read all files.
   void await_verification();
-  void terminate(AgentService& follower, int64_t duration_ns);
+  void terminate(AgentService& agent, int64_t duration_ns);
   bool is_only_fault() const;
   /// Lets a fault last.
   void endure(const std::string& fault, Effect effect, int64_t duration_ns);
@@ -48,7 +48,7 @@ class Faults {
   template <class T>
   void endure_with(T& setting, T faulty, T normal, const std::string& fault, Effect effect);
   int64_t choose_duration();
-  Effect effect_on_one_follower() const;
+  Effect effect_on_one_agent() const;
 
   Scene& scene_;
   Judge& judge_;

@@ -97,7 +97,7 @@ void Histories::run_copy() {
                              Applications::Pace::kBusy);
     if (!scene_.pause(lifetime_ns)) return;
     if (!may_take_over && lifetime_ns == kVerdictNsMax &&
-        (!staging.follower.refusal || health_problem_of(copy).empty())) {
+        (!staging.agent.refusal || health_problem_of(copy).empty())) {
       return scene_.fail("TWO HISTORIES: the agent or the health of staging does not show it");
     }
   }

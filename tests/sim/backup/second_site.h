@@ -15,14 +15,14 @@ struct SecondSite {
   SecondSite(Scene& scene, Site place, Applications::Pace pace)
       : site(std::move(place)),
         applications(scene, site, pace),
-        follower(scene, site, "the follower of " + site.name) {
-    scene.scheduler.spawn(nullptr, [this] { follower.run(); });
+        agent(scene, site, "the agent of " + site.name) {
+    scene.scheduler.spawn(nullptr, [this] { agent.run(); });
   }
-  ~SecondSite() { follower.remove(); }
+  ~SecondSite() { agent.remove(); }
 
   Site site;
   Applications applications;
-  AgentService follower;
+  AgentService agent;
 };
 
 }  // namespace multiraft::backup_sim

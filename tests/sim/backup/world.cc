@@ -21,7 +21,7 @@ class World {
  public:
   World(const Settings& settings, bool prints_notes) : scene_(settings, prints_notes) {
     for (size_t i = 1; i <= settings.agents; ++i) {
-      agents_.emplace_back(scene_, scene_.production, "follower " + std::to_string(i));
+      agents_.emplace_back(scene_, scene_.production, "agent " + std::to_string(i));
     }
     scene_.cluster().populate(scene_.random);
     scene_.location().around_change = [this](Process& process) { count_crash_step(process); };
@@ -34,7 +34,7 @@ class World {
     scene_.scheduler.run([this] {
       applications_.emplace(scene_, scene_.production, Applications::Pace::kUsual);
       start([this] { watch(); });
-      for (AgentService& follower : agents_) start([&follower] { follower.run(); });
+      for (AgentService& agent : agents_) start([&agent] { agent.run(); });
       endure_faults();
       expect_recovery();
       if (scene_.settings.awaits_retention) expect_retention();
@@ -69,7 +69,7 @@ class World {
   void count_crash_step(Process& process) {
     if (scene_.now_ns() > scene_.settings.faults_ns) return;
     if (++scene_.outcome.crash_steps != scene_.settings.crash_step) return;
-    scene_.note("FAULT the follower crashes");
+    scene_.note("FAULT the agent crashes");
     process.kill();
     start([this] { judge_.audit(); });
   }
