@@ -21,7 +21,7 @@ std::string parse_changes(std::string_view bytes, size_t part_bytes) {
     result += encode_fields(key, row);
     return Status::ok();
   };
-  const auto take_span = [&](const backup::KeySpan& span) {
+  const auto take_span = [&](const KeySpan& span) {
     MR_ASSERT(span.contains(span.start));
     result += "span";
     return take(span.start, span.end);

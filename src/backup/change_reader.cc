@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/key_span.h"
 #include "backup/retrying_client.h"
 #include "base/limits.h"
 #include "client/core/resume_point.h"
@@ -53,7 +54,7 @@ std::optional<KeyChange> change_in(const client::ServerEvent& event) {
 
 client::Request watch_request(const ChangeQuery& query) {
   client::Request request;
-  request.target = "/v1/watch?checkpoint=" + interval_text(query) + query.span.query();
+  request.target = "/v1/watch?checkpoint=" + interval_text(query) + span_query(query.span);
   if (query.position.size() > kHeaderPositionBytesMax) {
     request.method = "POST";
     request.body = json::serialize(json::object{{"position", query.position}});

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "backup/failure.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 

@@ -4,19 +4,12 @@
 #include <utility>
 
 namespace multiraft::backup {
-namespace {
-
-bool ends_after(const KeySpan& span, const std::string& key) {
-  return span.end.empty() || span.end > key;
-}
-
-}  // namespace
 
 std::vector<SavedSpan> KeyCover::add(SavedSpan span) {
   auto at = spans_.upper_bound(span.keys.start);
-  if (at != spans_.begin() && ends_after(std::prev(at)->second.keys, span.keys.start)) --at;
+  if (at != spans_.begin() && std::prev(at)->second.keys.contains(span.keys.start)) --at;
   std::vector<SavedSpan> removed;
-  for (; at != spans_.end() && ends_after(span.keys, at->first); at = spans_.erase(at)) {
+  for (; at != spans_.end() && Span(span.keys).ends_after(at->first); at = spans_.erase(at)) {
     removed.push_back(std::move(at->second));
   }
   std::string start = span.keys.start;
@@ -26,10 +19,10 @@ std::vector<SavedSpan> KeyCover::add(SavedSpan span) {
 
 bool KeyCover::covers(const KeySpan& keys) const {
   auto at = spans_.upper_bound(keys.start);
-  if (at == spans_.begin() || !ends_after((--at)->second.keys, keys.start)) return false;
+  if (at == spans_.begin() || !(--at)->second.keys.contains(keys.start)) return false;
   for (;;) {
     const std::string& end = at->second.keys.end;
-    if (end.empty() || !ends_after(keys, end)) return true;
+    if (!ends_before(end, keys.end)) return true;
     if (++at == spans_.end() || at->first != end) return false;
   }
 }

@@ -8,7 +8,7 @@
 
 #include "backup/answers.h"
 #include "backup/archive.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 
 namespace multiraft::backup {
 

@@ -6,6 +6,7 @@
 
 #include "backup/retrying_client.h"
 #include "base/assert.h"
+#include "base/span.h"
 #include "client/problem.h"
 
 namespace multiraft::backup {
@@ -52,7 +53,7 @@ Result<RangeAnswer> KeyLoader::range_of(std::string_view key) {
     auto found = ranges_.upper_bound(key);
     if (found != ranges_.begin()) {
       const RangeAnswer& range = (--found)->second;
-      if (range.end.empty() || key < range.end) return range;
+      if (span_of(range).contains(key)) return range;
     }
   }
   return look_up(key);
@@ -81,7 +82,7 @@ Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys, const kv::Load
     }
     lookups = 0;
     key = again->end;
-    if (key.empty() || (!keys.end.empty() && key >= keys.end)) return Status::ok();
+    if (!ends_before(key, keys.end)) return Status::ok();
   }
   return not_found_in_time(GroupId());
 }

@@ -4,18 +4,12 @@
 #include <string>
 #include <string_view>
 
+#include "base/span.h"
+
 namespace multiraft::backup {
 
-/// The keys in [start, end). An empty `end` is the end of the keyspace.
-struct KeySpan {
-  std::string start{};
-  std::string end{};
-
-  static KeySpan of_prefix(std::string prefix);
-  bool contains(std::string_view key) const { return key >= start && (end.empty() || key < end); }
-  /// Each parameter begins with "&". Empty for all keys.
-  std::string query() const;
-};
+/// Each parameter begins with "&". Empty for all keys.
+std::string span_query(Span span);
 
 /// "NAME_base64=...". In the standard alphabet, percent-encoded, the longest keys would not fit
 /// into a request line.

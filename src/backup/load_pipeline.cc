@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backup/workers.h"
+#include "base/span.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::backup {
@@ -82,9 +83,7 @@ Status LoadPipeline::read(const File& file) {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
     ++position.row;
     if (position <= options_.resumed_at) return skip(record);
-    if (record.key < file.keys.start || (!file.keys.end.empty() && record.key >= file.keys.end)) {
-      return Status::ok();
-    }
+    if (!span_of(file.keys).contains(record.key)) return Status::ok();
     piece.add(record);
     if (!piece.is_full()) return Status::ok();
     return dispatch(file, std::exchange(piece, {}), position.row, *checksum);

@@ -24,7 +24,7 @@ int64_t pause_after_ns(int failures) {
 /// True if the state has keys that the index gives to the next range. Its copies of them may be
 /// old.
 bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed) {
-  return !listed.end.empty() && (state.end.empty() || state.end > listed.end);
+  return ends_before(listed.end, state.end);
 }
 
 }  // namespace

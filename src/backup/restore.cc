@@ -12,6 +12,7 @@
 #include "backup/restore_obstacles.h"
 #include "backup/source_check.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
 #include "registry/types.h"
@@ -77,7 +78,8 @@ Status Restorer::run() {
   options_.progress("");
   if (restored) warn_of_expired_keys();
   if (restored &&
-      keeps_keys_closed(*direct_client_, is_part() ? scope_.spans : std::vector<Span>(1))) {
+      keeps_keys_closed(*direct_client_,
+                        is_part() ? scope_.spans : std::vector<registry::RestoreSpan>(1))) {
     options_.warn(
         "lost keys stay closed, because this backup is from another cluster or from after their "
         "loss. See multiraftctl fence list; fence lift ID --accept-loss opens them as they are "
@@ -130,8 +132,9 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   if (!is_resumed()) {
     MR_RETURN_IF_ERROR(check_has_keys(former));
     if (!options_.accepts_partial) {
-      MR_RETURN_IF_ERROR(refuse_lost_keys(options_.source->describe(), former,
-                                          is_part() ? scope_.spans : std::vector<Span>(1)));
+      MR_RETURN_IF_ERROR(
+          refuse_lost_keys(options_.source->describe(), former,
+                           is_part() ? scope_.spans : std::vector<registry::RestoreSpan>(1)));
     }
     MR_RETURN_IF_ERROR(check_obstacles(former));
     MR_RETURN_IF_ERROR(check_target());
@@ -179,7 +182,7 @@ Status Restorer::check_obstacles(const registry::RegistryView& former) {
   RestoreNeeds needs{{}, scope_.spans};
   for (const GroupId group : explicit_groups()) needs.groups[group] = 0;
   for (const auto& [group, settings] : stores_) needs.groups[group] = settings.port;
-  if (!is_part() && former.ranges().size() > 0) needs.spans = {Span()};
+  if (!is_part() && former.ranges().size() > 0) needs.spans = {registry::RestoreSpan()};
   for (const env::MonotonicTime began = env_.clock().now();; wait_for(env_, kTurnPollNs)) {
     const Result<ClusterSurvey> cluster = survey_cluster(client_);
     if (!cluster) return cluster.status();
@@ -295,12 +298,11 @@ Status Restorer::choose_files() {
     const bool is_named = names(file);
     const bool is_range = is_range_group(file.group);
     const kv::RangeDescriptor& borders = summaries_.at(file.name).descriptor;
-    Span keys{borders.start, borders.end};
+    registry::RestoreSpan keys{borders.start, borders.end};
     if (!is_named) {
-      const Span& wanted = *options_.only_keys;
-      keys.start = std::max(keys.start, wanted.start);
-      if (keys.end.empty() || (!wanted.end.empty() && wanted.end < keys.end)) keys.end = wanted.end;
-      if (!keys.end.empty() && keys.end <= keys.start) continue;
+      const Span common = span_of(borders).intersection(span_of(*options_.only_keys));
+      if (common.is_empty()) continue;
+      keys = {std::string(common.start), std::string(common.end)};
     }
     chosen.push_back(file);
     if (!is_range) {

@@ -44,7 +44,6 @@ namespace multiraft::backup {
 /// from the position that the cluster has recorded. An existing key is never replaced.
 class Restorer {
  public:
-  using Span = registry::RestoreSpan;
   struct Options {
     Source* source = nullptr;        ///< Outlives the Restorer.
     size_t parallel = 0;             ///< Pieces in flight. 0 chooses by the number of nodes.
@@ -63,7 +62,7 @@ class Restorer {
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;
-    std::optional<Span> only_keys;
+    std::optional<registry::RestoreSpan> only_keys;
     Progress progress;
     Progress warn;  ///< For what cannot be brought back as it was.
     /// What the warning about expired keys recommends.
@@ -198,7 +197,8 @@ class Restorer {
   registry::RestorePosition resumed_at_;
   std::map<std::string, uint64_t> file_numbers_;   ///< The place of each file in the manifest.
   std::map<std::string, StateSummary> summaries_;  ///< By the name of a file.
-  std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
+  std::map<std::string, registry::RestoreSpan>
+      chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
   BackupOrigin origin_;
   ClusterHistory history_;

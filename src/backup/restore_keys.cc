@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "backup/answers.h"
-#include "backup/key_span.h"
 #include "backup/lock_value.h"
 #include "backup/restore.h"
 #include "backup/workers.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::backup {
@@ -20,11 +20,11 @@ constexpr size_t kDefaultPiecesMax = 48;
 constexpr size_t kPiecesPerReader = 4;
 
 /// Cuts the keys at the boundaries of the ranges, which are in the order of their keys.
-void cut_span(const Restorer::Span& keys, const std::vector<RangeAnswer>& ranges,
-              std::vector<Restorer::Span>& parts) {
+void cut_span(const registry::RestoreSpan& keys, const std::vector<RangeAnswer>& ranges,
+              std::vector<registry::RestoreSpan>& parts) {
   parts.push_back(keys);
   for (auto range = std::ranges::upper_bound(ranges, keys.start, {}, &RangeAnswer::start);
-       range != ranges.end() && (keys.end.empty() || range->start < keys.end); ++range) {
+       range != ranges.end() && span_of(keys).ends_after(range->start); ++range) {
     if (range->start <= parts.back().start) continue;
     parts.back().end = range->start;
     parts.push_back({range->start, keys.end});
@@ -44,19 +44,20 @@ void Restorer::connect_to_nodes() {
 Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision floor,
                               bool closes) {
   const std::vector<GroupId> groups = explicit_groups();
-  std::vector<Span> wanted = scope_.spans;
-  if (!is_part() && former.ranges().size() > 0) wanted = {Span()};
-  std::vector<Span> spans;
+  std::vector<registry::RestoreSpan> wanted = scope_.spans;
+  if (!is_part() && former.ranges().size() > 0) wanted = {registry::RestoreSpan()};
+  std::vector<registry::RestoreSpan> spans;
   if (!wanted.empty()) {
     const Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
     if (!ranges) return ranges.status();
-    for (const Span& keys : wanted) cut_span(keys, *ranges, spans);
+    for (const registry::RestoreSpan& keys : wanted) cut_span(keys, *ranges, spans);
   }
   kv::Load group_marks{floor};
   kv::Load range_marks{floor};
   if (closes) {
     group_marks.closes.emplace_back();
-    for (const Span& keys : wanted) range_marks.closes.emplace_back(keys.start, keys.end);
+    for (const registry::RestoreSpan& keys : wanted)
+      range_marks.closes.emplace_back(keys.start, keys.end);
   }
   const size_t count = groups.size() + spans.size();
   Meter meter(env_, options_.progress, "raising revisions", "groups and ranges", count);

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/span.h"
 #include "env/clock.h"
 
 namespace multiraft::backup {
@@ -89,11 +90,6 @@ RestoreObstacle check_group(GroupId id, uint64_t port, const ClusterSurvey& clus
   return check_deletion(id, deletion->second, cluster);
 }
 
-bool has_keys_of(const RangeAnswer& range, const registry::RestoreSpan& span) {
-  return (span.end.empty() || range.start < span.end) &&
-         (range.end.empty() || span.start < range.end);
-}
-
 }  // namespace
 
 RestoreObstacle find_restore_obstacle(const RestoreNeeds& needs, const ClusterSurvey& cluster) {
@@ -109,7 +105,9 @@ RestoreObstacle find_restore_obstacle(const RestoreNeeds& needs, const ClusterSu
   }
   for (const auto& [group, port] : needs.groups) consider(check_group(group, port, cluster));
   for (const ClusterSurvey::Range& range : cluster.ranges) {
-    const auto overlaps = [&](const auto& span) { return has_keys_of(range.keys, span); };
+    const auto overlaps = [&](const auto& span) {
+      return span_of(range.keys).overlaps(span_of(span));
+    };
     if (std::ranges::none_of(needs.spans, overlaps)) continue;
     consider(check_majority("range " + to_string(range.keys.group), range.voters, cluster));
   }

@@ -31,9 +31,9 @@ Result<std::vector<KeySpan>> ask_spans_not_lost(client::Client& client, KeySpan 
   }
   std::vector<KeySpan> parts;
   for (const auto& [start, end] : lost) {
-    if (!rest.end.empty() && rest.end <= start) break;
+    if (!Span(rest).ends_after(start)) break;
     if (rest.start < start) parts.push_back({rest.start, start});
-    if (end.empty() || (!rest.end.empty() && rest.end <= end)) return parts;
+    if (!ends_before(end, rest.end)) return parts;
     rest.start = std::max(rest.start, end);
   }
   parts.push_back(std::move(rest));
@@ -120,9 +120,9 @@ Result<std::string> find_use(client::Client& client, client::Client& direct) {
 }  // namespace
 
 Result<std::string> Restorer::find_keys_of_part() {
-  std::vector<std::pair<GroupId, Span>> parts;
-  for (const GroupId group : explicit_groups()) parts.emplace_back(group, Span());
-  for (const Span& keys : scope_.spans) parts.emplace_back(GroupId(), keys);
+  std::vector<std::pair<GroupId, registry::RestoreSpan>> parts;
+  for (const GroupId group : explicit_groups()) parts.emplace_back(group, registry::RestoreSpan());
+  for (const registry::RestoreSpan& keys : scope_.spans) parts.emplace_back(GroupId(), keys);
   for (const auto& [group, keys] : parts) {
     const Result<bool> has_keys = ask_has_keys(client_, *direct_client_, group, keys);
     if (!has_keys) return has_keys.status();

@@ -7,7 +7,7 @@
 #include "backup/agent/catalog.h"
 #include "backup/agent/point_source.h"
 #include "backup/agent/restore_hold.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "cli/at_option.h"
 #include "cli/exit_cleanup.h"
 #include "cli/session.h"
@@ -39,7 +39,7 @@ Exit verify_continuous(Session& session, const Arguments& arguments, storage::St
 /// What a command is going to do with a restore point.
 struct PointRequest {
   bool is_rollback = false;
-  backup::KeySpan span{};  ///< Only these keys will be read.
+  KeySpan span{};          ///< Only these keys will be read.
   bool has_keys = true;    ///< It reads keys of the sharded keyspace.
   bool has_groups = true;  ///< It reads explicit groups or stores.
   bool needs_at = false;   ///< The newest point of a continuous backup is no sensible default.

@@ -55,7 +55,7 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
   if (!require_sharded_keyspace(session, "a feed") || !has_feed_name(session, arguments)) {
     return Exit::kUsage;
   }
-  const Result<backup::KeySpan> span = span_in(arguments);
+  const Result<KeySpan> span = span_in(arguments);
   if (!span) return session.refuse_usage(span.status().message());
   json::object feed;
   if (!span->start.empty()) feed["start_base64"] = encode_base64(span->start);

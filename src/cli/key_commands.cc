@@ -208,7 +208,7 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     limit = parse_number(arguments.text("limit")).value_or(0);
     if (limit == 0) return session.refuse_usage("--limit must be a number, 1 or more");
   }
-  const Result<backup::KeySpan> span = span_in(arguments);
+  const Result<KeySpan> span = span_in(arguments);
   if (!span) return session.refuse_usage(span.status().message());
   const bool has_id = arguments.has("snapshot-id");
   if ((has_id || arguments.has("snapshot")) && !require_sharded_keyspace(session, "a snapshot")) {
@@ -334,7 +334,7 @@ Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
   }
   session.spread_load();
   backup::Failure end = backup::read_changes(session.client(), session.environment(),
-                                             {backup::KeySpan::of_prefix(arguments.text("PREFIX")),
+                                             {KeySpan::with_prefix(arguments.text("PREFIX")),
                                               printer.first_position(), printer.checkpoint_ns()},
                                              printer);
   const bool is_gone = backup::is_history_gone(end);

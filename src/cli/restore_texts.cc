@@ -48,7 +48,7 @@ Result<std::string> restore_plan(Session& session, agent::PointSource& source,
       parts += "all keys of group " + to_string(group);
       continue;
     }
-    const Result<backup::KeySpan> keys = source.keys_of(*file);
+    const Result<KeySpan> keys = source.keys_of(*file);
     if (!keys) return keys.status();
     parts += span_text(keys->start, keys->end);
   }

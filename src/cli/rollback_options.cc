@@ -98,9 +98,8 @@ Result<agent::RollbackOptions> read_rollback_options(const Arguments& arguments,
   scope.replaces = replaces;
   scope.prefix = arguments.text("prefix");
   scope.new_prefix = arguments.text("to-prefix", scope.prefix);
-  scope.source = arguments.has("prefix")
-                     ? backup::KeySpan::of_prefix(scope.prefix)
-                     : backup::KeySpan{arguments.text("start"), arguments.text("end")};
+  scope.source = arguments.has("prefix") ? KeySpan::with_prefix(scope.prefix)
+                                         : KeySpan{arguments.text("start"), arguments.text("end")};
   if (arguments.has("no-ttl")) scope.revived_ttl_seconds = 0;
   if (!arguments.has("include-expired") || arguments.has("no-ttl")) return options;
   if (!arguments.has("ttl")) {

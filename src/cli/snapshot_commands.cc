@@ -27,7 +27,7 @@ Result<backup::SnapshotOptions> options_with_ttl(const Session& session,
 
 Exit run_snapshot_create(Session& session, const Arguments& arguments) {
   if (!require_sharded_keyspace(session, "a snapshot")) return Exit::kUsage;
-  const Result<backup::KeySpan> span = span_in(arguments);
+  const Result<KeySpan> span = span_in(arguments);
   if (!span) return session.refuse_usage(span.status().message());
   const Result<backup::SnapshotOptions> options = options_with_ttl(session, arguments);
   if (!options) return session.refuse_usage(options.status().message());

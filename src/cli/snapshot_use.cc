@@ -6,14 +6,14 @@
 
 namespace multiraft::cli {
 
-Result<backup::KeySpan> span_in(const Arguments& arguments) {
+Result<KeySpan> span_in(const Arguments& arguments) {
   if (!arguments.has("start") && !arguments.has("end")) {
-    return backup::KeySpan::of_prefix(arguments.text("PREFIX"));
+    return KeySpan::with_prefix(arguments.text("PREFIX"));
   }
   if (arguments.has("PREFIX")) {
     return Status(StatusCode::kInvalidArgument, "give either a prefix or --start and --end");
   }
-  return backup::KeySpan{arguments.text("start"), arguments.text("end")};
+  return KeySpan{arguments.text("start"), arguments.text("end")};
 }
 
 bool explain_wildcard(Session& session, const std::string& prefix) {

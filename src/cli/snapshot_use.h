@@ -15,7 +15,7 @@ inline const OptionSpec kStartOption = {"start", "KEY", "the start key (inclusiv
 inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
 
 /// From PREFIX, or --start and --end. kInvalidArgument if both are given.
-Result<backup::KeySpan> span_in(const Arguments& arguments);
+Result<KeySpan> span_in(const Arguments& arguments);
 /// Complains, and returns true, if the prefix ends with a star and no key begins with it.
 bool explain_wildcard(Session& session, const std::string& prefix);
 /// True if the text is evidently the id of a snapshot (docs/formats/watch.md), and not a prefix.

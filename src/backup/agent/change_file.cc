@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/span.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 
@@ -34,7 +35,7 @@ Status write_change_file(storage::Storage& storage, const ChangeFileHeader& head
   storage::FileWriter& out = **file;
   const std::string head = frame_of(header.point, header.from, header.position);
   bool has_spans = false;
-  const auto write_span = [&](const backup::KeySpan& span) -> Status {
+  const auto write_span = [&](const KeySpan& span) -> Status {
     if (!std::exchange(has_spans, true)) {
       MR_RETURN_IF_ERROR(out.append(preamble(kChangeFileMagic, kVersionWithSpans) + head));
     }
@@ -68,7 +69,7 @@ Result<ChangeFileHeader> read_change_file(storage::Storage& storage, const Point
 
 Result<ChangeFileHeader> check_change_file(storage::Storage& storage, const Point& point) {
   return read_change_file(
-      storage, point, [](const backup::KeySpan&) { return Status::ok(); },
+      storage, point, [](const KeySpan&) { return Status::ok(); },
       [](std::string_view, std::string_view) { return Status::ok(); });
 }
 
@@ -109,12 +110,12 @@ Status ChangeFileParser::take_header(std::string_view frame) {
 }
 
 Status ChangeFileParser::take_span(std::string_view frame, SpanSink sink) {
-  backup::KeySpan span;
-  if (!decode_fields(frame, span.start, span.end) || !span.contains(span.start) ||
+  KeySpan span;
+  if (!decode_fields(frame, span.start, span.end) || Span(span).is_empty() ||
       std::max(span.start.size(), span.end.size()) > kBoundaryBytesMax) {
     return malformed_changes("a deleted span is malformed");
   }
-  if (last_span_ && (last_span_->end.empty() || span.start < last_span_->end)) {
+  if (last_span_ && Span(*last_span_).ends_after(span.start)) {
     return malformed_changes("its deleted spans are out of order");
   }
   last_span_ = std::move(span);

@@ -9,9 +9,9 @@
 #include <string_view>
 
 #include "backup/agent/layout.h"
-#include "backup/key_span.h"
 #include "backup/storage/storage.h"
 #include "base/limits.h"
+#include "base/span.h"
 
 namespace multiraft::agent {
 
@@ -30,7 +30,7 @@ using ChangeSink = absl::FunctionRef<Status(std::string_view key, std::string_vi
 
 /// Gets a span whose keys were deleted, except for those that the file has rows for. Spans ascend,
 /// and do not overlap.
-using SpanSink = absl::FunctionRef<Status(const backup::KeySpan& span)>;
+using SpanSink = absl::FunctionRef<Status(const KeySpan& span)>;
 
 /// The boundary of a span can be a little longer than any key.
 inline constexpr size_t kBoundaryBytesMax = 2 * limits::kKeyBytesMax;
@@ -63,7 +63,7 @@ class ChangeFileParser {
   Part part_ = Part::kPreamble;
   bool has_spans_ = false;
   ChangeFileHeader header_;
-  std::optional<backup::KeySpan> last_span_;
+  std::optional<KeySpan> last_span_;
   std::string last_key_;
 };
 

@@ -6,6 +6,7 @@
 #include "backup/workers.h"
 #include "base/limits.h"
 #include "base/mutex.h"
+#include "base/span.h"
 #include "env/external_sorter.h"
 #include "kv/stored_value.h"
 
@@ -19,7 +20,7 @@ constexpr size_t kChangeFilesAtOnce = 8;
 /// Adds the changes of the plan's files to `sorter` and `deleted`. The files take turns from 1 on.
 /// Each value in `sorter` is the turn of its file and the row.
 Status sort_changes(env::Environment& env, storage::Storage& storage, const RestorePlan& plan,
-                    const backup::KeySpan& span, const backup::Progress& progress,
+                    const KeySpan& span, const backup::Progress& progress,
                     env::ExternalSorter& sorter, DeletedSpans& deleted) {
   backup::Meter meter(env, progress, "reading changes", "files", plan.changes.size());
   Mutex mutex;
@@ -27,7 +28,7 @@ Status sort_changes(env::Environment& env, storage::Storage& storage, const Rest
   std::vector<uint64_t> ends(plan.changes.size());
   const auto read = [&](size_t index) -> Status {
     const uint64_t turn = index + 1;
-    const auto add_span = [&](const backup::KeySpan& keys) {
+    const auto add_span = [&](const KeySpan& keys) {
       if (!span.contains(keys.start) && !keys.contains(span.start)) return Status::ok();
       const MutexLock lock(mutex);
       return deleted.add(keys, turn);
@@ -63,7 +64,7 @@ Status check_link(storage::Storage& storage, const ChangeFileHeader& header, uin
 }
 
 Result<ChangeSet> ChangeSet::collect(env::Environment& env, storage::Storage& storage,
-                                     const RestorePlan& plan, const backup::KeySpan& span,
+                                     const RestorePlan& plan, const KeySpan& span,
                                      const std::string& temporary_directory,
                                      const backup::Progress& progress) {
   ChangeSet set(env, temporary_directory);
@@ -112,7 +113,7 @@ Status ChangeSet::Cursor::advance_to(std::string_view end, ChangeSink sink) {
     if (!next || !*next) return next.status();
     const SortedRecords::Record& row = **next;
     if (row.key < start_) continue;
-    if (!end.empty() && row.key >= end) return Status::ok();
+    if (!Span(start_, end).ends_after(row.key)) return Status::ok();
     MR_RETURN_IF_ERROR(sink(row.key, row.value));
   }
 }

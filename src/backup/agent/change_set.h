@@ -9,8 +9,8 @@
 #include "backup/agent/change_file.h"
 #include "backup/agent/deleted_spans.h"
 #include "backup/agent/sorted_records.h"
-#include "backup/key_span.h"
 #include "backup/progress.h"
+#include "base/span.h"
 #include "kv/types.h"
 
 namespace multiraft::agent {
@@ -21,7 +21,7 @@ class ChangeSet {
   /// Reads and checks all change files of the plan, and keeps the last change of each key in
   /// `span`. `env` outlives the result.
   static Result<ChangeSet> collect(env::Environment& env, storage::Storage& storage,
-                                   const RestorePlan& plan, const backup::KeySpan& span,
+                                   const RestorePlan& plan, const KeySpan& span,
                                    const std::string& temporary_directory,
                                    const backup::Progress& progress);
 

@@ -33,9 +33,7 @@ class SpanSweep {
  private:
   struct EndOrder {
     using is_transparent = void;
-    bool operator()(std::string_view a, std::string_view b) const {
-      return !a.empty() && (b.empty() || a < b);
-    }
+    bool operator()(std::string_view a, std::string_view b) const { return ends_before(a, b); }
   };
 
   Status close_through(std::optional<std::string_view> key) {
@@ -75,9 +73,9 @@ DeletedSpans::DeletedSpans(env::Environment& env, const std::string& temporary_d
                                                       env::ExternalSorter::Duplicates::kKeepAll)),
       steps_(env, temporary_directory) {}
 
-Status DeletedSpans::add(const backup::KeySpan& span, uint64_t turn) {
+Status DeletedSpans::add(const KeySpan& span, uint64_t turn) {
   MR_ASSERT(turn > 0);
-  if (!span.contains(span.start)) return Status::ok();
+  if (Span(span).is_empty()) return Status::ok();
   return by_start_->add(span.start, encode_fields(turn) + span.end);
 }
 

@@ -8,7 +8,7 @@
 
 #include "backup/agent/change_file.h"
 #include "backup/agent/sorted_records.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "env/external_sorter.h"
 
 namespace multiraft::agent {
@@ -22,7 +22,7 @@ class DeletedSpans {
   DeletedSpans(env::Environment& env, const std::string& temporary_directory);
 
   /// A later deletion has a higher `turn`, and none has 0. The calls may come in any order.
-  Status add(const backup::KeySpan& span, uint64_t turn);
+  Status add(const KeySpan& span, uint64_t turn);
   /// May be repeated.
   Status finish();
   /// Visits the deleted keys as ascending spans that do not touch each other.

@@ -44,7 +44,7 @@ void check_random_spans(uint64_t seed, size_t keys, size_t count, size_t width_m
     }
   }
   std::vector<std::string> boundaries;
-  const auto collect = [&](const backup::KeySpan& span) {
+  const auto collect = [&](const KeySpan& span) {
     boundaries.insert(boundaries.end(), {span.start, span.end});
     return Status::ok();
   };

@@ -67,7 +67,7 @@ backup::MaybeFailure list_fences(client::Client& client, FenceList& list, bool r
   return std::nullopt;
 }
 
-backup::MaybeFailure create_fence(client::Client& client, const backup::KeySpan& span,
+backup::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
                                   const std::string& holder, const std::string& note,
                                   Fence& fence) {
   json::object body{{"holder", holder}, {"note", note}};

@@ -8,7 +8,7 @@
 
 #include "backup/agent/planned_write.h"
 #include "backup/failure.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "multiraft/client.h"
 
 namespace multiraft::agent {
@@ -24,16 +24,14 @@ struct Fence {
 
   std::string id{};
   std::string token{};  ///< It changes with the holder.
-  backup::KeySpan span{};
+  KeySpan span{};
   std::string holder{};
   Phase phase = Phase::kWrites;
   std::string note{};
 
   /// True if its keys have lost their last copy. Lifting it accepts that loss.
   bool is_loss() const;
-  bool overlaps(const backup::KeySpan& keys) const {
-    return span.contains(keys.start) || keys.contains(span.start);
-  }
+  bool overlaps(Span keys) const { return keys.overlaps(span); }
 };
 
 struct FenceList {
@@ -46,7 +44,7 @@ backup::MaybeFailure list_fences(client::Client& client, FenceList& list, bool r
 
 /// One attempt. It succeeds once all ranges enforce the fence. After a failure, the fence may
 /// exist.
-backup::MaybeFailure create_fence(client::Client& client, const backup::KeySpan& span,
+backup::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
                                   const std::string& holder, const std::string& note, Fence& fence);
 // These set `fence` to its state afterwards. They fail with kConflict if it has another holder by
 // now, and with kNotFound if it has been lifted.

@@ -144,7 +144,7 @@ TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
   EXPECT_EQ(storage.files().at(header.point.path()), bytes);
   storage.set_read_bytes(1);
   Rows rows;
-  const auto refuse_span = [](const backup::KeySpan&) { return Status(StatusCode::kInternal, ""); };
+  const auto refuse_span = [](const KeySpan&) { return Status(StatusCode::kInternal, ""); };
   const auto read = read_change_file(storage, header.point, refuse_span, [&](auto key, auto row) {
     rows.emplace(key, row);
     return Status::ok();
@@ -190,7 +190,7 @@ TEST(ChangeFile, WithSpans_HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
   EXPECT_EQ(storage.files().at(point.path()), bytes);
   storage.set_read_bytes(1);
   SpanList found;
-  const auto add_span = [&](const backup::KeySpan& span) {
+  const auto add_span = [&](const KeySpan& span) {
     found.emplace_back(span.start, span.end);
     return Status::ok();
   };

@@ -56,7 +56,7 @@ class RandomHistory {
     using Kind = backup::KeyChange::Kind;
     const uint64_t choice = random_.between(0, 11);
     if (choice == 0) {
-      backup::KeySpan span{random_key(), random_key()};
+      KeySpan span{random_key(), random_key()};
       if (span.end <= span.start) span.end = random_.between(0, 1) == 0 ? "" : span.start + "x";
       if (random_.between(0, 5) == 0) span.start.clear();
       std::erase_if(rows_, [&](const auto& row) { return span.contains(row.first); });
@@ -101,8 +101,7 @@ class RandomHistory {
   std::optional<Writer> replaced_;
 };
 
-Rows restored_rows(storage::Storage& storage, const RestorePlan& plan,
-                   const backup::KeySpan& span) {
+Rows restored_rows(storage::Storage& storage, const RestorePlan& plan, const KeySpan& span) {
   const auto source =
       PointSource::open(history_env(), storage, plan, span, testing::TempDir(), nullptr);
   Rows rows;
@@ -127,7 +126,7 @@ TEST(ContinuousHistory, EachRestorePointEqualsTheStateAtItsTime) {
       const Result<RestorePlan> plan = catalog.plan(point.time_ms);
       ASSERT_TRUE(plan.is_ok()) << plan.status().message();
       Rows expected = history.states.at(point.time_ms);
-      const auto span = point.number % 2 == 0 ? backup::KeySpan() : backup::KeySpan{"k2", "k35"};
+      const auto span = point.number % 2 == 0 ? KeySpan() : KeySpan{"k2", "k35"};
       std::erase_if(expected, [&](const auto& row) { return !span.contains(row.first); });
       EXPECT_TRUE(restored_rows(history.location.storage, *plan, span) == expected);
     }

@@ -7,16 +7,16 @@
 #include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "backup/change_reader.h"
+#include "backup/key_span.h"
 #include "base/field_codec.h"
 #include "kv/snapshot_format.h"
 #include "responses/json_fields.h"
 
 namespace multiraft::agent {
 
-LiveKeys::LiveKeys(client::Client& client, const backup::KeySpan& span,
-                   const std::string& fence_token)
+LiveKeys::LiveKeys(client::Client& client, const KeySpan& span, const std::string& fence_token)
     : client_(client),
-      target_("/v1/kv?limit=1000" + span.query() +
+      target_("/v1/kv?limit=1000" + backup::span_query(span) +
               (fence_token.empty() ? "" : "&fence=" + fence_token)) {}
 
 Result<const LiveKey*> LiveKeys::front() {

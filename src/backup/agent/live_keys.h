@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "kv/stored_value.h"
 #include "multiraft/client.h"
 
@@ -27,7 +27,7 @@ struct LiveKey {
 class LiveKeys {
  public:
   /// `client` outlives it. `fence_token` passes a fence that refuses reads, and may be empty.
-  LiveKeys(client::Client& client, const backup::KeySpan& span, const std::string& fence_token);
+  LiveKeys(client::Client& client, const KeySpan& span, const std::string& fence_token);
 
   /// The next key in ascending order, or null at the end. Valid until pop().
   Result<const LiveKey*> front();

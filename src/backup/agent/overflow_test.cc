@@ -49,7 +49,7 @@ class OverflowTest : public testing::Test {
       EXPECT_TRUE(row.empty() || row.back() == std::to_string(revision).back()) << key;
       return Status::ok();
     };
-    const auto skip = [](const backup::KeySpan& /*span*/) { return Status::ok(); };
+    const auto skip = [](const KeySpan& /*span*/) { return Status::ok(); };
     EXPECT_TRUE(read_change_file(storage_, writer_.last(), skip, take));
     return revisions;
   }

@@ -36,8 +36,7 @@ Result<std::unique_ptr<PointSource>> PointSource::open_saved(storage::Storage& s
 
 Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
                                                        storage::Storage& storage,
-                                                       const RestorePlan& plan,
-                                                       const backup::KeySpan& span,
+                                                       const RestorePlan& plan, const KeySpan& span,
                                                        const std::string& temporary_directory,
                                                        const backup::Progress& progress) {
   std::unique_ptr<PointSource> self(new PointSource());
@@ -109,7 +108,7 @@ Result<std::vector<registry::RegistryView>> PointSource::read_later_registries(b
   return read_newest_registries(*location_, point_, accepts_older);
 }
 
-Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
+Result<KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
   bool has_row = false;
   backup::StateReader reader([&](const kv::Record&) {
     has_row = true;
@@ -118,7 +117,7 @@ Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
   const Status read = backup::read_stored(*base_.storage, file.name, reader);
   if (!read && !has_row) return explain(read);
   const kv::RangeDescriptor range = reader.summary().descriptor;
-  return backup::KeySpan{range.start, range.end};
+  return KeySpan{range.start, range.end};
 }
 
 Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
@@ -131,7 +130,7 @@ Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
   const std::vector<backup::ArchiveFile>& saved = base_.source->archive().files;
   const auto original = std::ranges::find(saved, file.name, &backup::ArchiveFile::name);
   MR_ASSERT(original != saved.end());
-  const Result<backup::KeySpan> span = keys_of(*original);
+  const Result<KeySpan> span = keys_of(*original);
   if (!span) return span.status();
 
   uint64_t keys = 0;
@@ -158,19 +157,19 @@ Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
   return summary;
 }
 
-Status PointSource::read_keys(const backup::KeySpan& span, ChangeSink sink) {
+Status PointSource::read_keys(const KeySpan& span, ChangeSink sink) {
   std::vector<backup::ArchiveFile> ranges = archive_.files;
   std::erase_if(ranges, [](const backup::ArchiveFile& file) { return !is_range_file(file); });
   size_t first = 0;
   for (size_t end = ranges.size(); end - first > 1;) {
     const size_t middle = first + (end - first) / 2;
-    const Result<backup::KeySpan> keys = keys_of(ranges[middle]);
+    const Result<KeySpan> keys = keys_of(ranges[middle]);
     if (!keys) return keys.status();
     (keys->start <= span.start ? first : end) = middle;
   }
   std::string next_key = span.start;
   for (size_t i = first; i < ranges.size(); ++i) {
-    const Result<backup::KeySpan> keys = keys_of(ranges[i]);
+    const Result<KeySpan> keys = keys_of(ranges[i]);
     if (!keys) return keys.status();
     if (!keys->contains(next_key)) break;
     const auto summary = read(ranges[i], [&](const kv::Record& record) {

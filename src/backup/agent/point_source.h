@@ -9,8 +9,8 @@
 
 #include "backup/agent/catalog.h"
 #include "backup/agent/change_set.h"
-#include "backup/key_span.h"
 #include "backup/source.h"
+#include "base/span.h"
 
 namespace multiraft::agent {
 
@@ -21,8 +21,7 @@ class PointSource final : public backup::Source {
   /// Reads and checks all change files. Only the keys in `span` get their changes, so use no
   /// others. If this or a later call meets a damaged file, see note_damage().
   static Result<std::unique_ptr<PointSource>> open(env::Environment& env, storage::Storage& storage,
-                                                   const RestorePlan& plan,
-                                                   const backup::KeySpan& span,
+                                                   const RestorePlan& plan, const KeySpan& span,
                                                    const std::string& temporary_directory,
                                                    const backup::Progress& progress);
   /// The backup that `backup save` has written to `storage`.
@@ -38,9 +37,9 @@ class PointSource final : public backup::Source {
 
   /// Passes on the keys in `span` with their rows, in order, and reads only the files that have
   /// them. kConflict if a partial backup lacks some of the span.
-  Status read_keys(const backup::KeySpan& span, ChangeSink sink);
+  Status read_keys(const KeySpan& span, ChangeSink sink);
   /// The boundaries of a range. Reads only the beginning of its file.
-  Result<backup::KeySpan> keys_of(const backup::ArchiveFile& file);
+  Result<KeySpan> keys_of(const backup::ArchiveFile& file);
 
  private:
   struct Part {

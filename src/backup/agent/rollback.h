@@ -126,7 +126,7 @@ class Rollback {
   storage::Storage& location_;
   PointSource& source_;
   const RollbackOptions options_;
-  const backup::KeySpan target_;
+  const KeySpan target_;
   const std::unique_ptr<client::Client> plain_client_;
   backup::RetryingClient client_;
   backup::ClusterClock clock_;

@@ -26,7 +26,7 @@ constexpr const char* kRepeatRollback = "run it again with --continue";
 }  // namespace
 
 uint64_t rollback_id(ClusterId saved_cluster, uint64_t saved_ms, const RollbackScope& scope) {
-  const backup::KeySpan target = scope.target();
+  const KeySpan target = scope.target();
   return kv::crc64(encode_fields(saved_cluster, saved_ms, scope.source.start, scope.source.end,
                                  target.start, target.end, scope.replaces,
                                  scope.revived_ttl_seconds));

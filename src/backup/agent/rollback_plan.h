@@ -16,22 +16,22 @@
 #include "backup/agent/planned_write.h"
 #include "backup/agent/point_source.h"
 #include "backup/agent/sorted_records.h"
-#include "backup/key_span.h"
 #include "backup/progress.h"
+#include "base/span.h"
 
 namespace multiraft::agent {
 
 /// Which keys a rollback reads and writes. With the backup, it determines the result.
 struct RollbackScope {
-  backup::KeySpan source{};
+  KeySpan source{};
   /// If these differ, `source` is the span of `prefix`, and its keys get `new_prefix` instead.
   std::string prefix{};
   std::string new_prefix{};
   bool replaces = false;                          ///< Otherwise only missing keys are written.
   std::optional<uint64_t> revived_ttl_seconds{};  ///< See ExpiryRules.
 
-  backup::KeySpan target() const {
-    return prefix == new_prefix ? source : backup::KeySpan::of_prefix(new_prefix);
+  KeySpan target() const {
+    return prefix == new_prefix ? source : KeySpan::with_prefix(new_prefix);
   }
 };
 

@@ -47,7 +47,7 @@ class ListingClient final : public client::Client {
   Rows::const_iterator next_;
 };
 
-SpanDigest digest_of_rows(const Rows& rows, const backup::KeySpan& span) {
+SpanDigest digest_of_rows(const Rows& rows, const KeySpan& span) {
   SpanDigest digest;
   for (const auto& [key, row] : rows) {
     if (span.contains(key)) digest.add(key, row_checksum(*kv::decode_stored(row)));
@@ -104,7 +104,7 @@ TEST(UndoCopy, IsASavedBackup_OfItsSpanOnly) {
                   {"k/\xff", test_row(7, "last")}};
   storage::MemoryStorage storage;
   ListingClient client(rows);
-  const UndoCopy copy{"undo/1", ClusterId(5), 1'000, backup::KeySpan::of_prefix("k/")};
+  const UndoCopy copy{"undo/1", ClusterId(5), 1'000, KeySpan::with_prefix("k/")};
   LiveKeys live(client, copy.span, "");
   const Result<uint64_t> saved = save_undo_copy(storage, copy, live);
   ASSERT_TRUE(saved.is_ok()) << saved.status().message();
@@ -140,7 +140,7 @@ TEST(UndoCopy, TooManyCopies_AreRefused) {
 TEST(UndoPointFinder, FollowsChangesAndNewBases_AndAcceptsOnlyTheSameKeysAndETags) {
   constexpr uint64_t kSeed = 1;
   Prng random(kSeed);
-  const backup::KeySpan span{"k2", "k7"};
+  const KeySpan span{"k2", "k7"};
   backup::Clients clients(rollback_env(), {}, {});
   TestLocation location;
   UndoPointFinder finder(clients, location.storage, span, testing::TempDir());

@@ -63,7 +63,7 @@ bool SegmentWriter::Changes::has_room(uint64_t bytes) const {
   return !space || space->total_bytes == 0 || space->free_bytes >= bytes;
 }
 
-Status SegmentWriter::Changes::add_span(const backup::KeySpan& span) {
+Status SegmentWriter::Changes::add_span(const KeySpan& span) {
   span_bytes_ +=
       env::ExternalSorter::kOverheadBytes + sizeof turn_ + span.start.size() + span.end.size();
   if (span_bytes_ > span_bytes_checked_) {
@@ -161,7 +161,7 @@ Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t tim
   };
   const auto produce_spans = [&](SpanSink sink) {
     if (!changes_) return Status::ok();
-    return note_read(changes_->for_each_span([&](const backup::KeySpan& span) {
+    return note_read(changes_->for_each_span([&](const KeySpan& span) {
       return note_stored(sink(span), span.start.size() + span.end.size());
     }));
   };

@@ -55,7 +55,7 @@ class SegmentWriter {
     Status for_each_key(ChangeSink sink);
 
    private:
-    Status add_span(const backup::KeySpan& span);
+    Status add_span(const KeySpan& span);
     Status add_row(std::string_view key, std::string_view value);
     bool has_room(uint64_t bytes) const;
     void begin_rows();

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "backup/agent/live_keys.h"
-#include "backup/key_span.h"
 #include "backup/storage/storage.h"
+#include "base/span.h"
 #include "multiraft/types.h"
 
 namespace multiraft::agent {
@@ -20,7 +20,7 @@ struct UndoCopy {
   std::string directory{};  ///< In the storage, and new.
   ClusterId cluster{};
   uint64_t time_ms = 0;
-  backup::KeySpan span{};
+  KeySpan span{};
   std::string epoch{};  ///< See backup::Archive::epoch.
 };
 

@@ -21,8 +21,8 @@ Status pass_checksum(std::string_view key, std::string_view row,
 
 }  // namespace
 
-UndoPointFinder::UndoPointFinder(backup::Clients& clients, storage::Storage& location,
-                                 backup::KeySpan span, std::string temporary_directory)
+UndoPointFinder::UndoPointFinder(backup::Clients& clients, storage::Storage& location, KeySpan span,
+                                 std::string temporary_directory)
     : clients_(clients),
       location_(location),
       span_(std::move(span)),

@@ -10,7 +10,7 @@
 #include "backup/agent/live_keys.h"
 #include "backup/agent/sorted_records.h"
 #include "backup/clients.h"
-#include "backup/key_span.h"
+#include "base/span.h"
 
 namespace multiraft::agent {
 
@@ -18,7 +18,7 @@ namespace multiraft::agent {
 class UndoPointFinder {
  public:
   /// The references outlive it.
-  UndoPointFinder(backup::Clients& clients, storage::Storage& location, backup::KeySpan span,
+  UndoPointFinder(backup::Clients& clients, storage::Storage& location, KeySpan span,
                   std::string temporary_directory);
 
   /// Reads the span at the newest point. Later calls read only the files that are new since, so
@@ -42,7 +42,7 @@ class UndoPointFinder {
 
   backup::Clients& clients_;
   storage::Storage& location_;
-  const backup::KeySpan span_;
+  const KeySpan span_;
   const std::string temporary_directory_;
   std::optional<Catalog> catalog_;
   std::optional<RestorePlan> plan_;

@@ -111,9 +111,7 @@ class Verifier {
       meter.add_bytes(key.size() + row.size());
       return Status::ok();
     };
-    const auto count_span = [&](const backup::KeySpan& span) {
-      return count(span.start, span.end);
-    };
+    const auto count_span = [&](const KeySpan& span) { return count(span.start, span.end); };
     const auto read = [&](size_t index) {
       auto& [header, end] = reads[index];
       header = read_change_file(storage_, segment.changes[index], count_span, count);

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "backup/key_span.h"
 #include "base/base64.h"
 #include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
@@ -41,8 +42,7 @@ std::string bound_parameter(std::string_view name, const std::string& key) {
 /// The request for the keys up to the last with the prefix. It lacks their start, since start, end
 /// and page token together may be too long.
 std::string export_target(const Session& session, const std::string& prefix) {
-  return session.keyspace() + "/kv?limit=1000" +
-         backup::KeySpan{{}, backup::KeySpan::of_prefix(prefix).end}.query();
+  return session.keyspace() + "/kv?limit=1000" + backup::span_query({{}, prefix_end(prefix)});
 }
 
 /// 0 if nobody looks, or if the cluster cannot tell.
@@ -145,7 +145,7 @@ Exit choose_source(Session& session, const Arguments& arguments, backup::Snapsho
     source.target += "&" + snapshot.parameter();
   } else if (!session.options().group.empty()) {
     source.lack_of_snapshot = "an explicit group has no snapshots";
-  } else if (auto failure = snapshots.take(backup::KeySpan::of_prefix(prefix), snapshot)) {
+  } else if (auto failure = snapshots.take(KeySpan::with_prefix(prefix), snapshot)) {
     if (!backup::is_too_old(*failure)) {
       const Exit exit = explain_failure(session, std::move(*failure));
       return session.fail(exit, "cannot take a snapshot; --no-snapshot exports without one");

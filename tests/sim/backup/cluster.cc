@@ -8,6 +8,7 @@
 #include "backup/stream_format.h"
 #include "base/assert.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 #include "registry/codec.h"
@@ -57,7 +58,7 @@ Access access_of(const registry::RegistryView& view) {
   return access;
 }
 
-Rows values_in(const Rows& rows, const backup::KeySpan& span) {
+Rows values_in(const Rows& rows, const KeySpan& span) {
   Rows values;
   for (const auto& [key, row] : rows) {
     if (span.contains(key)) values.emplace(key, kv::decode_stored(row)->value);
@@ -113,8 +114,7 @@ void Cluster::write_keys(Prng& random) {
   const std::string other = absl::StrCat(prefix, "/", random.below(4));
   const std::string end = prefix + "0";
   settle_fences();
-  for (const backup::KeySpan& keys :
-       {backup::KeySpan{std::min(key, other), end}, backup::KeySpan::of_prefix(kLastKey)}) {
+  for (const KeySpan& keys : {KeySpan{std::min(key, other), end}, KeySpan::with_prefix(kLastKey)}) {
     if (fence_on(keys, registry::FencePhase::kWrites) != nullptr) return;
   }
   const uint64_t revision = keys_.last_number() + 1;
@@ -154,16 +154,15 @@ void Cluster::commit(const Writes& writes, Rows rows, std::vector<FeedEvent> eve
   keys_.add(scheduler_.now_ns(), std::move(rows));
 }
 
-std::vector<registry::RangeEntry> Cluster::ranges_of(const backup::KeySpan& keys) const {
+std::vector<registry::RangeEntry> Cluster::ranges_of(const KeySpan& keys) const {
   std::vector<registry::RangeEntry> ranges;
   view().ranges().for_each([&](const registry::RangeEntry& range) {
-    const bool is_before = !range.end.empty() && range.end <= keys.start;
-    if (!is_before && (keys.end.empty() || range.start < keys.end)) ranges.push_back(range);
+    if (span_of(range).overlaps(keys)) ranges.push_back(range);
   });
   return ranges;
 }
 
-bool Cluster::is_available(const backup::KeySpan& keys) const {
+bool Cluster::is_available(const KeySpan& keys) const {
   return unavailable.empty() || std::ranges::none_of(ranges_of(keys), [this](const auto& range) {
            return unavailable.contains(range.group);
          });
@@ -192,7 +191,7 @@ void Cluster::settle_fences() {
   }
 }
 
-const registry::FenceRecord* Cluster::fence_on(const backup::KeySpan& keys,
+const registry::FenceRecord* Cluster::fence_on(const KeySpan& keys,
                                                registry::FencePhase phase) const {
   if (view().fences().fences.empty()) return nullptr;
   for (const registry::RangeEntry& range : ranges_of(keys)) {

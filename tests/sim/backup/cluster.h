@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/key_span.h"
+#include "base/span.h"
 #include "history.h"
 #include "registry/registry.h"
 
@@ -21,7 +21,7 @@ using Rows = std::map<std::string, std::string>;
 using Access = std::set<std::string>;
 Access access_of(const registry::RegistryView& view);
 /// The keys of a span with their values alone.
-Rows values_in(const Rows& rows, const backup::KeySpan& span);
+Rows values_in(const Rows& rows, const KeySpan& span);
 
 struct Contents {
   Rows keys;
@@ -64,9 +64,8 @@ class Cluster {
   /// Makes the available ranges enforce what the registry says, and tells it of those that do.
   void settle_fences();
   /// The fence that a range enforces on some of these keys, if it has reached that phase.
-  const registry::FenceRecord* fence_on(const backup::KeySpan& keys,
-                                        registry::FencePhase phase) const;
-  bool is_available(const backup::KeySpan& keys) const;
+  const registry::FenceRecord* fence_on(const KeySpan& keys, registry::FencePhase phase) const;
+  bool is_available(const KeySpan& keys) const;
   void load(GroupId group, const Rows& rows);
   /// The body of GET /v1/groups/{id}/backup. A range is read at `revision`.
   std::string backup_of(GroupId id, uint64_t revision);
@@ -106,7 +105,7 @@ class Cluster {
 
  private:
   void commit(const Writes& writes, Rows rows, std::vector<FeedEvent> events);
-  std::vector<registry::RangeEntry> ranges_of(const backup::KeySpan& keys) const;
+  std::vector<registry::RangeEntry> ranges_of(const KeySpan& keys) const;
 
   const Scheduler& scheduler_;
   std::string label_;  ///< Begins each value, so that no two clusters have the same one.

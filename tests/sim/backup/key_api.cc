@@ -25,7 +25,7 @@ using responses::text_in;
 /// A server may end a page early. Small pages let writes fall between them.
 constexpr size_t kKeysPerPage = 2;
 
-backup::KeySpan only(const std::string& key) { return {key, key + '\0'}; }
+KeySpan only(const std::string& key) { return {key, key + '\0'}; }
 
 json::object describe_key(const std::string& key, const std::string& row) {
   const kv::StoredValue stored = *kv::decode_stored(row);
@@ -36,7 +36,7 @@ Response scan(const Cluster& cluster, const Route& route) {
   const auto bound = [&](const std::string& name) {
     return decode_base64(route.parameter(name + "_base64")).value_or("");
   };
-  const backup::KeySpan span{std::max(bound("start"), route.parameter("page_token")), bound("end")};
+  const KeySpan span{std::max(bound("start"), route.parameter("page_token")), bound("end")};
   if (!cluster.is_available(span)) return problem(503, "unavailable");
   const FenceRecord* const fence = cluster.fence_on(span, FencePhase::kAll);
   if (fence != nullptr && fence->token != leading_number(route.parameter("fence"))) {

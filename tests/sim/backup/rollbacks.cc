@@ -59,7 +59,7 @@ Rollback::Rollback(Scene& scene, Judge& judge, uint64_t at_ms)
       cluster_(scene.cluster()),
       at_ms_(at_ms),
       prefix_(choose_prefix(scene.random)),
-      span_(backup::KeySpan::of_prefix(prefix_)),
+      span_(KeySpan::with_prefix(prefix_)),
       earlier_writes_(cluster_.command_revisions().size()) {
   const Demand demand = judge.demand_near(at_ms);
   for (uint64_t revision = cluster_.keys().number_at(demand.earliest.keys_ns - 1);

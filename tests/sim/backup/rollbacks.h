@@ -55,7 +55,7 @@ class Rollback {
   Cluster& cluster_;
   const uint64_t at_ms_;
   const std::string prefix_;  ///< Empty: all keys.
-  const backup::KeySpan span_;
+  const KeySpan span_;
   States wanted_;
   size_t earlier_writes_ = 0;
   int64_t thinking_ns_ = 0;
