@@ -12,6 +12,7 @@
 #include "api/user_json.h"
 #include "base/assert.h"
 #include "base/utf8.h"
+#include "responses/writer.h"
 
 using namespace multiraft;
 
@@ -29,7 +30,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (wrong.empty()) {
     MR_ASSERT(auth::UserTable().put({"user", grants}).is_ok());
     std::vector<auth::Grant> again;
-    MR_ASSERT(api::parse_user_body("{\"grants\":" + api::grants_text(grants) + "}", again).empty());
+    std::string list;
+    for (const responses::Grant& grant : api::grants_response(grants)) {
+      list += (list.empty() ? "" : ",") + responses::json_text(grant);
+    }
+    MR_ASSERT(api::parse_user_body("{\"grants\":[" + list + "]}", again).empty());
     MR_ASSERT(again == grants);
   }
   uint64_t ttl = 0;
@@ -40,7 +45,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (api::parse_stored_token_body(input, token).empty()) {
     MR_ASSERT(auth::UserTable().put({"user", {}, {token}}).is_ok());
-    MR_ASSERT(is_utf8(api::token_text(token)));
+    MR_ASSERT(is_utf8(responses::json_text(api::token_response(token))));
   }
   return 0;
 }

@@ -1,8 +1,7 @@
 #pragma once
-// How the JSON of /v1 names groups and nodes.
+// How the JSON of /v1 names groups.
 
 #include <boost/json/value.hpp>
-#include <vector>
 
 #include "base/range_groups.h"
 #include "multiraft/types.h"
@@ -14,14 +13,6 @@ namespace multiraft::api {
 inline boost::json::value group_id_json(GroupId group) {
   if (is_range_group(group)) return boost::json::string(to_string(group));
   return group.value;
-}
-
-/// The ids of nodes or of explicit groups, as a list of numbers.
-template <class Id>
-boost::json::array numbers_json(const std::vector<Id>& ids) {
-  boost::json::array list;
-  for (const Id id : ids) list.emplace_back(id.value);
-  return list;
 }
 
 }  // namespace multiraft::api

@@ -1,6 +1,5 @@
 #include "api/placement_json.h"
 
-#include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 #include <utility>
 #include <vector>
@@ -9,7 +8,8 @@
 #include "api/text.h"
 #include "base/base64.h"
 #include "base/typed_text.h"
-#include "base/utf8.h"
+#include "responses/placement.h"
+#include "responses/writer.h"
 
 namespace multiraft::api {
 namespace {
@@ -127,25 +127,10 @@ std::string parse_placement_object(std::string_view text, T& out) {
   return {};
 }
 
-json::array to_array(const std::vector<std::string>& texts) {
-  return json::array(texts.begin(), texts.end());
-}
-
-json::array to_array(const std::vector<Constraint>& constraints) {
-  json::array list;
-  for (const Constraint& constraint : constraints) list.emplace_back(constraint.to_string());
+std::vector<std::string> texts_of(const std::vector<Constraint>& constraints) {
+  std::vector<std::string> list;
+  for (const Constraint& constraint : constraints) list.push_back(constraint.to_string());
   return list;
-}
-
-void put_key(json::object& out, const std::string& name, const std::string& key) {
-  if (key.empty()) return;
-  if (is_utf8(key)) {
-    out[name] = key;
-    return;
-  }
-  std::string encoded;
-  append_base64(encoded, key);
-  out[name + "_base64"] = encoded;
 }
 
 }  // namespace
@@ -182,51 +167,49 @@ std::string parse_move_body(std::string_view text, service::MoveReplica& move) {
 }
 
 std::string rule_text(const placement::Rule& rule) {
-  json::object out{{"id", rule.id}, {"priority", rule.priority}};
-  put_key(out, "start", rule.start);
-  put_key(out, "end", rule.end);
-  out["voters"] = rule.voters;
-  out["learners"] = rule.learners;
-  out["constraints"] = to_array(rule.constraints);
-  out["spread"] = to_array(rule.spread);
-  out["isolation"] = rule.isolation;
-  out["leaders"] = to_array(rule.leaders);
-  if (rule.depth > 0) {
-    out["delimiter"] = rule.delimiter;
-    out["depth"] = rule.depth;
-  }
-  out["etag"] = auth::id_text(service::etag_of(rule));
-  return json::serialize(out);
+  return responses::json_text(
+      responses::Rule{.id = rule.id,
+                      .priority = rule.priority,
+                      .start = responses::unless_empty(rule.start),
+                      .end = responses::unless_empty(rule.end),
+                      .voters = rule.voters,
+                      .learners = rule.learners,
+                      .constraints = texts_of(rule.constraints),
+                      .spread = rule.spread,
+                      .isolation = rule.isolation,
+                      .leaders = texts_of(rule.leaders),
+                      .delimiter = rule.depth > 0 ? std::optional(rule.delimiter) : std::nullopt,
+                      .depth = responses::unless_zero(rule.depth),
+                      .etag = auth::id_text(service::etag_of(rule))});
 }
 
 std::string placement_text(const service::PlacementStatus& status) {
-  json::array nodes;
+  const placement::Summary& summary = status.summary;
+  responses::Placement out{.enabled = status.enabled,
+                           .paused = status.paused,
+                           .forced = summary.forced,
+                           .waiting = summary.waiting,
+                           .moves = summary.moves,
+                           .imbalance = summary.imbalance,
+                           .leader_imbalance = summary.leader_imbalance,
+                           .unmet_ranges = summary.unmet_ranges,
+                           .unmet_rules = summary.unmet};
   for (const auto& placed : status.nodes) {
     const placement::NodeReport& node = placed.report;
-    nodes.push_back(json::object{{"id", node.id.value},
-                                 {"labels", placed.labels},
-                                 {"score", node.score},
-                                 {"replicas", node.replicas},
-                                 {"leaders", node.leaders},
-                                 {"data_bytes", node.data_bytes},
-                                 {"free_bytes", node.free_bytes},
-                                 {"load", node.load},
-                                 {"cpu_percent", node.cpu_percent},
-                                 {"incoming", node.incoming},
-                                 {"outgoing", node.outgoing},
-                                 {"reasons", to_array(node.reasons)}});
+    out.nodes.push_back({.id = node.id.value,
+                         .labels = placed.labels,
+                         .score = node.score,
+                         .replicas = node.replicas,
+                         .leaders = node.leaders,
+                         .data_bytes = node.data_bytes,
+                         .free_bytes = node.free_bytes,
+                         .load = node.load,
+                         .cpu_percent = node.cpu_percent,
+                         .incoming = node.incoming,
+                         .outgoing = node.outgoing,
+                         .reasons = node.reasons});
   }
-  const placement::Summary& summary = status.summary;
-  return json::serialize(json::object{{"enabled", status.enabled},
-                                      {"paused", status.paused},
-                                      {"forced", summary.forced},
-                                      {"waiting", summary.waiting},
-                                      {"moves", summary.moves},
-                                      {"imbalance", summary.imbalance},
-                                      {"leader_imbalance", summary.leader_imbalance},
-                                      {"unmet_ranges", summary.unmet_ranges},
-                                      {"unmet_rules", to_array(summary.unmet)},
-                                      {"nodes", std::move(nodes)}});
+  return responses::json_text(out);
 }
 
 }  // namespace multiraft::api

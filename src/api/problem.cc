@@ -1,30 +1,17 @@
 #include "api/problem.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
-
-#include "api/group_id.h"
 #include "base/limits.h"
 #include "base/lost_keys.h"
 #include "http/uri.h"
+#include "responses/problem.h"
+#include "responses/writer.h"
 
 namespace multiraft::api {
 namespace {
 
-namespace json = boost::json;
-
 Problem make(uint16_t status, std::string_view code, std::string_view title, std::string detail,
              bool retryable = false) {
   return {status, code, title, std::move(detail), retryable};
-}
-
-json::array members_json(const std::vector<service::MemberAddress>& members) {
-  json::array list;
-  for (const service::MemberAddress& member : members) {
-    list.push_back({{"id", member.node.value}, {"api_address", member.api_address}});
-  }
-  return list;
 }
 
 Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
@@ -311,25 +298,27 @@ Problem refusal_of_retry(Problem problem) {
 }
 
 std::string problem_text(const Problem& problem, const ProblemContext& context) {
-  json::object body;
-  body["type"] = "urn:multiraft:problem:" + std::string(problem.code);
-  body["title"] = problem.title;
-  body["status"] = problem.status;
-  body["detail"] = problem.detail;
-  body["code"] = problem.code;
+  responses::Problem body{.type = "urn:multiraft:problem:" + std::string(problem.code),
+                          .title = std::string(problem.title),
+                          .status = problem.status,
+                          .detail = problem.detail,
+                          .code = std::string(problem.code),
+                          .retryable = problem.retryable,
+                          .resource = responses::unless_empty(problem.resource),
+                          .leader = responses::unless_zero(problem.leader.value),
+                          .operation = responses::unless_zero(problem.operation),
+                          .request_id = std::string(context.request_id)};
   if (context.changes_something) {
-    body["outcome"] = problem.was_applied       ? "applied"
-                      : problem.outcome_unknown ? "unknown"
-                                                : "not_applied";
+    body.outcome = problem.was_applied       ? "applied"
+                   : problem.outcome_unknown ? "unknown"
+                                             : "not_applied";
   }
-  body["retryable"] = problem.retryable;
-  if (!problem.resource.empty()) body["resource"] = problem.resource;
-  if (context.group) body["group"] = group_id_json(*context.group);
-  if (problem.leader) body["leader"] = problem.leader.value;
-  if (problem.operation != 0) body["operation"] = std::to_string(problem.operation);
-  if (!problem.members.empty()) body["members"] = members_json(problem.members);
-  body["request_id"] = context.request_id;
-  return json::serialize(body) + "\n";
+  if (context.group) body.group = context.group->value;
+  for (const service::MemberAddress& member : problem.members) {
+    if (!body.members) body.members.emplace();
+    body.members->push_back({member.node.value, member.api_address});
+  }
+  return responses::body_text(body);
 }
 
 }  // namespace multiraft::api

@@ -151,39 +151,25 @@ std::string parse_revocation_body(std::string_view body, std::string& note) {
   return {};
 }
 
-std::string revocation_text(std::string_view fingerprint, std::string_view note, bool is_pending) {
-  std::string out;
-  append_quoted(out += "{\"fingerprint\":", fingerprint);
-  append_quoted(out += ",\"note\":", note);
-  append_quoted(out += ",\"state\":", is_pending ? "pending" : "revoked");
-  return out + "}";
-}
-
-std::string grants_text(const std::vector<auth::Grant>& grants) {
-  std::string out = "[";
+std::vector<responses::Grant> grants_response(const std::vector<auth::Grant>& grants) {
+  std::vector<responses::Grant> list;
   for (const auth::Grant& grant : grants) {
-    append_quoted(out += out.size() > 1 ? ",{\"role\":" : "{\"role\":", auth::name_of(grant.role));
-    if (grant.scope != auth::Scope::kCluster) {
-      append_quoted(out += ",\"group\":", auth::group_text(grant));
-    }
-    if (!grant.prefix.empty()) append_bytes(out += ',', "prefix", grant.prefix);
-    out += '}';
+    list.push_back({.role = std::string(auth::name_of(grant.role)),
+                    .prefix = responses::unless_empty(grant.prefix)});
+    if (grant.scope != auth::Scope::kCluster) list.back().group = auth::group_text(grant);
   }
-  return out += ']';
+  return list;
 }
 
-std::string user_text(const auth::User& user) {
-  return "{\"name\":\"" + user.name + "\",\"grants\":" + grants_text(user.grants) +
-         ",\"tokens\":" + std::to_string(user.tokens.size()) + ",\"etag\":\"" +
-         auth::id_text(service::etag_of(user)) + "\"}";
+responses::User user_response(const auth::User& user) {
+  return {user.name, grants_response(user.grants), user.tokens.size(),
+          auth::id_text(service::etag_of(user))};
 }
 
-std::string token_text(const auth::Token& token, std::string_view secret) {
-  std::string out = "{\"id\":\"" + auth::id_text(auth::id_of(token.hash)) + "\"";
-  if (!secret.empty()) append_quoted(out += ",\"token\":", secret);
-  append_quoted(out += ",\"created_at\":", time_text(token.created_ms));
-  if (token.expires_ms != 0) append_quoted(out += ",\"expires_at\":", time_text(token.expires_ms));
-  return out += '}';
+responses::Token token_response(const auth::Token& token) {
+  responses::Token out{auth::id_text(auth::id_of(token.hash)), time_text(token.created_ms)};
+  if (token.expires_ms != 0) out.expires_at = time_text(token.expires_ms);
+  return out;
 }
 
 }  // namespace multiraft::api

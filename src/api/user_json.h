@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "auth/user_table.h"
+#include "responses/access.h"
 
 namespace multiraft::api {
 
@@ -22,13 +23,9 @@ std::string parse_stored_token_body(std::string_view body, auth::Token& token);
 /// {"note":"..."}, {} or no body.
 std::string parse_revocation_body(std::string_view body, std::string& note);
 
-/// A JSON array, in the form that parse_user_body() reads.
-std::string grants_text(const std::vector<auth::Grant>& grants);
-/// An object with the name, the grants and the number of tokens.
-std::string user_text(const auth::User& user);
-/// An object with the id and the times; and with `secret`, unless that is empty.
-std::string token_text(const auth::Token& token, std::string_view secret = {});
-/// An object with the fingerprint, the note and the state.
-std::string revocation_text(std::string_view fingerprint, std::string_view note, bool is_pending);
+/// They have the form that parse_user_body() reads.
+std::vector<responses::Grant> grants_response(const std::vector<auth::Grant>& grants);
+responses::User user_response(const auth::User& user);
+responses::Token token_response(const auth::Token& token);
 
 }  // namespace multiraft::api

@@ -130,4 +130,57 @@ struct Health {
   }
 };
 
+struct SupportedVersions {
+  uint64_t min = 0;
+  uint64_t max = 0;
+
+  static void fields(auto& io, auto& self) {
+    io(kCount, "min", self.min);
+    io(kCount, "max", self.max);
+  }
+};
+
+struct Epoch {
+  std::string id{};
+  Nullable<std::string> parent{};
+  std::string cause{};
+  Nullable<std::string> began_at{};
+
+  static void fields(auto& io, auto& self) {
+    io(kText, "id", self.id, "Names this history of the cluster. From cluster version 7");
+    io(kText, "parent", self.parent, "The epoch before");
+    io(one_of("'first' 'copy' 'restore'"), "cause", self.cause);
+    io(kTime, "began_at", self.began_at);
+  }
+};
+
+struct Cluster {
+  static constexpr std::string_view kSchema = "Cluster";
+  std::string id{};
+  uint64_t node = 0;
+  std::string version{};
+  uint64_t cluster_version = 0;
+  SupportedVersions supported_versions{};
+  uint64_t nodes = 0;
+  uint64_t groups = 0;
+  uint64_t ranges = 0;
+  std::optional<std::string> security{};
+  Nullable<uint64_t> registry_leader{};
+  std::optional<Epoch> epoch{};
+
+  static void fields(auto& io, auto& self) {
+    io(kText, "id", self.id);
+    io(kNode, "node", self.node, "The responding node");
+    io(kText, "version", self.version, "The version of that node's binary");
+    io(kCount, "cluster_version", self.cluster_version);
+    io(kObject, "supported_versions", self.supported_versions);
+    io(kCount, "nodes", self.nodes);
+    io(kCount, "groups", self.groups);
+    io(kCount, "ranges", self.ranges);
+    io(one_of("'off' 'permissive' 'strict'"), "security", self.security);
+    io(kNode, "registry_leader", self.registry_leader);
+    io(kObject, "epoch", self.epoch);
+  }
+};
+
 }  // namespace multiraft::responses

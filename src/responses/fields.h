@@ -24,6 +24,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace multiraft::responses {
@@ -36,6 +37,7 @@ struct TextForm {
 };
 inline constexpr TextForm kText{"string"};
 inline constexpr TextForm kTime{"time"};
+inline constexpr TextForm kProblemCode{"ProblemCode"};
 inline constexpr TextForm kSignedDigits{"int64"};
 /// `words` looks like "'active' 'lost'".
 constexpr TextForm one_of(std::string_view words) { return {words}; }
@@ -54,6 +56,17 @@ inline constexpr NumberForm kCount{"count"};
 inline constexpr NumberForm kNode{"node"};
 inline constexpr NumberForm kDigits{"uint64", NumberForm::Quotes::kAlways};
 inline constexpr NumberForm kGroup{"group", NumberForm::Quotes::kForRanges};
+
+/// A double. kReal writes it exactly, as 1.25E1, and kShortReal with nine digits, as 12.5.
+struct RealForm {
+  bool is_short = false;
+};
+inline constexpr RealForm kReal{};
+inline constexpr RealForm kShortReal{true};
+
+/// An object whose fields have any names, and strings as their values.
+struct LabelsForm {};
+inline constexpr LabelsForm kLabels;
 
 struct FlagForm {};
 inline constexpr FlagForm kFlag;
@@ -77,6 +90,20 @@ concept HasFields = requires(FieldIgnorer io, T response) {
 template <class T>
 struct Nullable {
   std::optional<T> value{};
+};
+
+/// The member of the form kLabels. It keeps the order of its names.
+struct Labels {
+  std::vector<std::pair<std::string, std::string>> pairs{};
+
+  void set(std::string_view name, std::string_view value) {
+    for (auto& [known, former] : pairs) {
+      if (known != name) continue;
+      former = value;
+      return;
+    }
+    pairs.emplace_back(name, value);
+  }
 };
 
 /// A list whose items are made while it is written. It refers to the function, which must therefore
@@ -103,6 +130,20 @@ struct Owned {
 /// For a field that is left out if it is empty.
 inline std::optional<std::string> unless_empty(std::string_view text) {
   return text.empty() ? std::nullopt : std::optional<std::string>(text);
+}
+
+/// For an id that is left out, or null, if it is 0.
+inline std::optional<uint64_t> unless_zero(uint64_t id) {
+  return id == 0 ? std::nullopt : std::optional(id);
+}
+
+/// The numbers of strong ids, such as NodeId.
+template <class Ids>
+std::vector<uint64_t> numbers_of(const Ids& ids) {
+  std::vector<uint64_t> numbers;
+  numbers.reserve(ids.size());
+  for (const auto& id : ids) numbers.push_back(id.value);
+  return numbers;
 }
 
 }  // namespace multiraft::responses

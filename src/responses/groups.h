@@ -223,4 +223,75 @@ struct Range {
   }
 };
 
+struct Groups {
+  static constexpr std::string_view kSchema = "Groups";
+  std::vector<Group> groups{};
+  std::optional<std::string> next_page_token{};
+
+  static void fields(auto& io, auto& self) {
+    io(kObject, "groups", self.groups);
+    io(kText, "next_page_token", self.next_page_token);
+  }
+};
+
+struct CreatedGroup {
+  static constexpr std::string_view kSchema = "CreatedGroup";
+  uint64_t id = 0;
+
+  static void fields(auto& io, auto& self) { io(kCount, "id", self.id); }
+};
+
+struct GroupCreation {
+  static constexpr std::string_view kSchema = "GroupCreation";
+  uint64_t id = 0;
+  uint64_t status = 0;
+  std::optional<std::string> detail{};
+
+  static void fields(auto& io, auto& self) {
+    io(kCount, "id", self.id);
+    io(kCount, "status", self.status);
+    io(kText, "detail", self.detail);
+  }
+};
+
+struct RaftSnapshot {
+  static constexpr std::string_view kSchema = "Snapshot";
+  uint64_t index = 0;
+
+  static void fields(auto& io, auto& self) { io(kDigits, "index", self.index); }
+};
+
+struct Ranges {
+  static constexpr std::string_view kSchema = "Ranges";
+  std::vector<Range> ranges{};
+  std::optional<std::string> next_page_token{};
+
+  static void fields(auto& io, auto& self) {
+    io(kObject, "ranges", self.ranges);
+    io(kText, "next_page_token", self.next_page_token);
+  }
+};
+
+struct KeptRange {
+  static constexpr std::string_view kSchema = "KeptRange";
+  uint64_t id = 0;
+  uint64_t view = 0;
+  uint64_t keeper = 0;
+
+  static void fields(auto& io, auto& self) {
+    io(kDigits, "id", self.id);
+    io(kDigits, "view", self.view);
+    io(kNode, "keeper", self.keeper);
+  }
+};
+
+struct Cut {
+  static constexpr std::string_view kSchema = "Cut";
+  std::vector<KeptRange> ranges{};
+
+  static void fields(auto& io, auto& self) {
+    io(kObject, "ranges", self.ranges, "In the order of their keys");
+  }
+};
+
 }  // namespace multiraft::responses

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "responses/fields.h"
 
@@ -114,6 +115,70 @@ struct TransactionResult {
     io(kFlag, "succeeded", self.succeeded);
     io(kDigits, "index", self.index);
     io(kObject, "results", self.results);
+  }
+};
+
+struct KeyPage {
+  static constexpr std::string_view kSchema = "Page";
+  std::optional<std::vector<Item<Owned>>> items{};
+  std::optional<std::string> next_page_token{};
+  std::optional<uint64_t> index{};
+  std::optional<uint64_t> count{};
+
+  static void fields(auto& io, auto& self) {
+    io(kObject, "items", self.items, "Omitted with count_only");
+    io(kText, "next_page_token", self.next_page_token, "Omitted on the last page");
+    io(kDigits, "index", self.index, "The items are the state at this index");
+    io(kCount, "count", self.count, "Only with count_only");
+  }
+};
+
+template <class Storage>
+struct BatchResult {
+  static constexpr std::string_view kSchema = "BatchResult";
+  uint64_t status = 0;
+  std::optional<bool> deleted{};
+  std::optional<typename Storage::String> value{};
+  std::optional<uint64_t> etag{};
+  std::optional<std::string> expires_at{};
+  std::optional<std::string> code{};
+  std::optional<std::string> outcome{};
+  std::optional<std::string> detail{};
+
+  static void fields(auto& io, auto& self) {
+    io(kCount, "status", self.status);
+    io(kFlag, "deleted", self.deleted);
+    io(kBytes, "value", self.value);
+    io(kDigits, "etag", self.etag);
+    io(kTime, "expires_at", self.expires_at);
+    io(kProblemCode, "code", self.code);
+    io(one_of("'not_applied' 'unknown'"), "outcome", self.outcome);
+    io(kText, "detail", self.detail);
+  }
+};
+
+template <class Storage>
+struct BatchResults {
+  static constexpr std::string_view kSchema = "BatchResults";
+  typename Storage::template List<BatchResult<Storage>> results;
+
+  static void fields(auto& io, auto& self) { io(kObject, "results", self.results); }
+};
+
+struct Change {
+  static constexpr std::string_view kSchema = "Change";
+  std::string key{};
+  std::optional<std::string> value{};
+  uint64_t etag = 0;
+  std::optional<uint64_t> index{};
+  std::optional<std::string> expires_at{};
+
+  static void fields(auto& io, auto& self) {
+    io(kBytes, "key", self.key);
+    io(kBytes, "value", self.value);
+    io(kDigits, "etag", self.etag);
+    io(kDigits, "index", self.index);
+    io(kTime, "expires_at", self.expires_at, "Only in a watch with checkpoint");
   }
 };
 

@@ -4,6 +4,7 @@
 // or has another type. The caller checks the members that it cannot do without.
 
 #include <boost/json/value.hpp>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -48,6 +49,19 @@ class FieldReader {
     const std::optional<uint64_t> number = as_number(value);
     if (number) out = *number;
     return number.has_value();
+  }
+  static bool take(RealForm, const json::value& value, double& out) {
+    if (!value.is_number() || !std::isfinite(value.to_number<double>())) return false;
+    out = value.to_number<double>();
+    return true;
+  }
+  static bool take(LabelsForm, const json::value& value, Labels& out) {
+    if (!value.is_object()) return false;
+    for (const auto& field : value.get_object()) {
+      const json::string* text = field.value().if_string();
+      if (text != nullptr) out.pairs.emplace_back(field.key(), std::string_view(*text));
+    }
+    return true;
   }
   template <HasFields T>
   static bool take(ObjectForm, const json::value& value, T& out) {

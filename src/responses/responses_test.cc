@@ -33,9 +33,11 @@ TEST(Responses, UnknownFields_AreIgnored) {
 
 TEST(Responses, FieldsOfOtherTypes_CountAsMissing) {
   AllResponses::for_each([]<class Response>(const Response& empty) {
-    json::value document = parse_json(json_text(filled<Response>("a")));
     for (const char* wrong : {"null", "-1", "1.5", "1e30"}) {
-      for (auto& field : document.as_object()) field.value() = json::parse(wrong);
+      json::value document = parse_json(json_text(filled<Response>("a")));
+      for (auto& field : document.as_object()) {
+        field.value() = json::parse(field.value().is_double() ? "true" : wrong);
+      }
       EXPECT_EQ(json_text(from_json<Response>(document)), json_text(empty)) << wrong;
     }
     for (const char* text : {"", "[]", "<html>", R"({"id":"1")"}) {
@@ -58,6 +60,13 @@ TEST(Responses, AreWrittenAsTheInterfacePromises) {
   };
   EXPECT_EQ(json_text(TransactionResult<Borrowed>{true, 9, {2, result_at}}),
             R"({"succeeded":true,"index":"9","results":[{"add":{}},{"delete":{"deleted":true}}]})");
+}
+
+TEST(Responses, Reals_KeepTheirNotations) {
+  EXPECT_EQ(json_text(NodeLoad{0.5}), R"({"cpu":5E-1})");
+  EXPECT_EQ(json_text(TrafficSample{12.5, 0, {}}),
+            R"({"requests_per_s":12.5,"errors_per_s":0,"p99_ms":null})");
+  EXPECT_EQ(from_text<TrafficSample>(R"({"requests_per_s":7})").requests_per_s, 7.0);
 }
 
 TEST(Responses, LongerThanTheWritersBuffer_AreWhole) {

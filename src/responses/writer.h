@@ -18,6 +18,8 @@
 
 namespace multiraft::responses {
 
+std::string real_text(RealForm form, double number);
+
 /// The simplest output. rest::TextWriter is another one, which does not copy keys and values.
 struct StringOutput {
   std::string json;
@@ -90,6 +92,20 @@ class FieldWriter {
     flush();
     BytesText::escaped(text).append_to(output_.text());
     put("\"");
+  }
+  void value(RealForm form, double number) {
+    flush();
+    output_.text() += real_text(form, number);
+  }
+  void value(LabelsForm, const Labels& labels) {
+    put("{");
+    for (const auto& label : labels.pairs) {
+      if (&label != labels.pairs.data()) put(",");
+      value(kText, label.first);
+      put(":");
+      value(kText, label.second);
+    }
+    put("}");
   }
   void value(FlagForm, bool flag) { flag ? put("true") : put("false"); }
   [[gnu::always_inline]] void value(NumberForm form, uint64_t number) {

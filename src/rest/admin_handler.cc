@@ -8,6 +8,7 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/limits.h"
+#include "responses/writer.h"
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
@@ -132,7 +133,8 @@ void then_new_group(http::ExchangePtr exchange, const service::ChangeAnswer& ans
   const service::NewGroupResult& group = answer.groups.front();
   if (std::optional<service::Error> error = error_of(group)) return send_error(*exchange, *error);
   exchange->response.add_header("Location", "/v1/groups/" + to_string(group.outcome.group));
-  fill_text(*exchange, kJsonType, "{\"id\":" + to_string(group.outcome.group) + "}\n");
+  fill_text(*exchange, kJsonType,
+            responses::body_text(responses::CreatedGroup{group.outcome.group.value}));
   exchange->response.status = status_of(group);
   exchange->finish();
 }
@@ -291,7 +293,7 @@ void take_snapshot(Call& call) {
     if (exchange->is_abandoned()) return;
     if (!reply.is_ok() && forward_if_elsewhere(exchange, reply.error())) return;
     if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.error().leader);
-    send_json(*exchange, "{\"index\":\"" + to_string(reply.value().index) + "\"}\n");
+    send_json(*exchange, responses::body_text(responses::RaftSnapshot{reply.value().index.value}));
   };
   call.context.admin.take_snapshot(call.caller, call.path.group, std::move(done));
 }

@@ -45,40 +45,25 @@ responses::OperationResult<Borrowed> result_response(const kv::OperationResult& 
   return out;
 }
 
-/// {"status":204,"etag":"7"}
-void append_batch_result(TextWriter& writer, const kv::OperationResult& result) {
-  std::string& out = writer.text();
-  switch (result.kind) {
-    case kv::Operation::Kind::kPut:
-      api::append_number(out += "{\"status\":204,", "etag", result.revision.value);
-      break;
-    case kv::Operation::Kind::kDelete:
-      out.append("{\"status\":204,\"deleted\":").append(result.found ? "true" : "false");
-      break;
-    case kv::Operation::Kind::kGet:
-      if (!result.found) {
-        out += "{\"status\":404,\"code\":\"no_such_key\"";
-        break;
-      }
-      [[fallthrough]];
-    case kv::Operation::Kind::kAdd:
-      out += "{\"status\":200,";
-      writer.append_bytes("value", result.value);
-      append_version(out, result.revision, result.expires_at);
-      break;
+responses::BatchResult<Borrowed> batch_response(const kv::OperationResult& result) {
+  if (result.kind == kv::Operation::Kind::kPut)
+    return {.status = 204, .etag = result.revision.value};
+  if (result.kind == kv::Operation::Kind::kDelete) return {.status = 204, .deleted = result.found};
+  if (result.kind == kv::Operation::Kind::kGet && !result.found) {
+    return {.status = 404, .code = "no_such_key"};
   }
-  out += '}';
+  return {.status = 200,
+          .value = std::string_view(result.value),
+          .etag = result.revision.value,
+          .expires_at = expiry_text(result.expires_at)};
 }
 
-/// {"status":503,"code":"unavailable","outcome":"not_applied","detail":"..."}
-void append_batch_result(TextWriter& writer, const service::Error& error) {
-  std::string& out = writer.text();
-  const api::Problem problem = api::status_problem(error, NodeId(), false);
-  out += "{\"status\":" + std::to_string(problem.status) + ",\"code\":";
-  api::append_quoted(out, problem.code);
-  out += problem.outcome_unknown ? ",\"outcome\":\"unknown\"" : ",\"outcome\":\"not_applied\"";
-  api::append_quoted(out += ",\"detail\":", problem.detail);
-  out += '}';
+responses::BatchResult<Borrowed> batch_response(const service::Error& error) {
+  api::Problem problem = api::status_problem(error, NodeId(), false);
+  return {.status = problem.status,
+          .code = std::string(problem.code),
+          .outcome = problem.outcome_unknown ? "unknown" : "not_applied",
+          .detail = std::move(problem.detail)};
 }
 
 }  // namespace
@@ -157,12 +142,11 @@ void write_refresh(TextWriter& writer, const keyspace::RefreshAnswer& answer) {
 }
 
 void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer) {
-  out.text() += "{\"results\":[";
-  for (const auto& result : answer.results) {
-    if (&result != answer.results.data()) out.text() += ',';
-    std::visit([&out](const auto& each) { append_batch_result(out, each); }, result);
-  }
-  out.text() += "]}\n";
+  const auto result_at = [&answer](size_t i) {
+    return std::visit([](const auto& each) { return batch_response(each); }, answer.results[i]);
+  };
+  responses::write_json(out, responses::BatchResults<Borrowed>{{answer.results.size(), result_at}});
+  out.text() += '\n';
 }
 
 }  // namespace multiraft::rest

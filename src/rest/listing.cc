@@ -5,9 +5,10 @@
 #include <boost/json/serialize.hpp>
 #include <string_view>
 
-#include "api/group_id.h"
 #include "api/text.h"
 #include "base/range_groups.h"
+#include "responses/cluster.h"
+#include "responses/nodes.h"
 #include "responses/writer.h"
 
 namespace multiraft::rest {
@@ -17,22 +18,12 @@ namespace json = boost::json;
 
 std::string text_of(const json::value& value) { return json::serialize(value) + "\n"; }
 
-json::object epoch_json(const registry::Epoch& epoch) {
-  json::object out{
-      {"id", epoch.text()}, {"parent", nullptr}, {"cause", "first"}, {"began_at", nullptr}};
-  if (epoch.cause == registry::EpochCause::kFirst) return out;
-  out["parent"] = epoch.parent;
-  out["cause"] = epoch.cause == registry::EpochCause::kCopy ? "copy" : "restore";
-  out["began_at"] = api::time_text(epoch.began_ms);
-  return out;
-}
-
-json::value number_or_null(const std::optional<uint64_t>& number) {
-  return number ? json::value(*number) : json::value(nullptr);
-}
-
-json::value node_or_null(NodeId node) {
-  return node ? json::value(node.value) : json::value(nullptr);
+responses::Epoch epoch_response(const registry::Epoch& epoch) {
+  if (epoch.cause == registry::EpochCause::kFirst) return {.id = epoch.text(), .cause = "first"};
+  return {.id = epoch.text(),
+          .parent = {epoch.parent},
+          .cause = epoch.cause == registry::EpochCause::kCopy ? "copy" : "restore",
+          .began_at = {api::time_text(epoch.began_ms)}};
 }
 
 /// "2026-01-31T23:59:59Z".
@@ -42,14 +33,13 @@ std::string utc_text(uint64_t unix_s) {
 }
 
 /// Parses "zone=a,rack=7".
-json::object labels_json(std::string_view labels) {
-  json::object out;
+responses::Labels labels_response(std::string_view labels) {
+  responses::Labels out;
   while (!labels.empty()) {
     const std::string_view label = labels.substr(0, labels.find(','));
     labels.remove_prefix(std::min(label.size() + 1, labels.size()));
     const size_t equals = std::min(label.find('='), label.size());
-    out[json::string_view(label.data(), equals)] =
-        json::string(label.substr(std::min(equals + 1, label.size())));
+    out.set(label.substr(0, equals), label.substr(std::min(equals + 1, label.size())));
   }
   return out;
 }
@@ -65,10 +55,6 @@ void add_progress(const service::MemberInfo& member, json::object& out) {
   if (member.lag) out["lag"] = *member.lag;
   if (member.active) out["active"] = *member.active;
   if (!member.progress.empty()) out["progress"] = member.progress;
-}
-
-responses::Nullable<uint64_t> nullable_node(NodeId node) {
-  return {node ? std::optional<uint64_t>(node.value) : std::nullopt};
 }
 
 std::vector<responses::Member> members_response(const std::vector<service::MemberInfo>& members) {
@@ -122,7 +108,7 @@ responses::Group group_response(const service::GroupInfo& group) {
                                                         : "explicit",
                        .hosted = group.hosted,
                        .state = std::string(group.state),
-                       .leader = nullable_node(group.leader),
+                       .leader = {responses::unless_zero(group.leader.value)},
                        .members = members_response(group.members)};
   if (group.etag) out.etag = auth::id_text(*group.etag);
   if (group.store) out.etcd = store_response(group);
@@ -176,7 +162,9 @@ std::string v1_members_text(const std::vector<service::MemberInfo>& members) {
 }
 
 std::string new_group_text(GroupId group, const std::vector<NodeId>& nodes) {
-  return text_of(json::object{{"GroupID", group.value}, {"IDs", api::numbers_json(nodes)}});
+  const std::vector<uint64_t> ids = responses::numbers_of(nodes);
+  return text_of(
+      json::object{{"GroupID", group.value}, {"IDs", json::array(ids.begin(), ids.end())}});
 }
 
 std::string removed_member_text(GroupId group, NodeId node) {
@@ -184,19 +172,19 @@ std::string removed_member_text(GroupId group, NodeId node) {
 }
 
 std::string cluster_text(const service::ClusterInfo& cluster, std::string_view security) {
-  json::object out;
-  out["id"] = to_string(cluster.id);
-  out["node"] = cluster.node.value;
-  out["version"] = cluster.version;
-  out["cluster_version"] = cluster.cluster_version;
-  out["supported_versions"] = {{"min", cluster.versions.min}, {"max", cluster.versions.max}};
-  out["nodes"] = cluster.nodes;
-  out["groups"] = cluster.groups;
-  out["ranges"] = cluster.ranges;
-  out["security"] = std::string(security);
-  out["registry_leader"] = node_or_null(cluster.registry_leader);
-  if (cluster.epoch) out["epoch"] = epoch_json(*cluster.epoch);
-  return text_of(out);
+  responses::Cluster out{
+      .id = to_string(cluster.id),
+      .node = cluster.node.value,
+      .version = cluster.version,
+      .cluster_version = cluster.cluster_version,
+      .supported_versions = {cluster.versions.min, cluster.versions.max},
+      .nodes = cluster.nodes,
+      .groups = cluster.groups,
+      .ranges = cluster.ranges,
+      .security = std::string(security),
+      .registry_leader = {responses::unless_zero(cluster.registry_leader.value)}};
+  if (cluster.epoch) out.epoch = epoch_response(*cluster.epoch);
+  return responses::body_text(out);
 }
 
 std::string group_text(const service::GroupInfo& group) {
@@ -204,23 +192,24 @@ std::string group_text(const service::GroupInfo& group) {
 }
 
 std::string node_text(const service::NodeInfo& node) {
-  json::object out{{"id", node.id.value},
-                   {"raft_address", node.raft_address},
-                   {"api_address", node.api_address},
-                   {"state", node.state},
-                   {"self", node.self},
-                   {"groups", api::numbers_json(node.groups)},
-                   {"ranges", node.ranges},
-                   {"leaders", node.leaders}};
-  out["last_heard_ms"] = number_or_null(node.last_heard_ms);
-  out["age_ms"] = number_or_null(node.age_ms);
-  if (!node.age_ms) return text_of(out);
-  out["version"] = node.version;
-  out["started"] = utc_text(node.started_unix_s);
-  out["labels"] = labels_json(node.labels);
-  out["disk"] = {{"total_bytes", node.disk_total_bytes}, {"free_bytes", node.disk_free_bytes}};
-  out["load"] = {{"cpu", static_cast<double>(node.cpu_per_mille) / 1'000}};
-  return text_of(out);
+  responses::Node out{.id = node.id.value,
+                      .raft_address = node.raft_address,
+                      .api_address = node.api_address,
+                      .state = node.state,
+                      .is_self = node.self,
+                      .groups = responses::numbers_of(node.groups),
+                      .ranges = node.ranges,
+                      .leaders = node.leaders,
+                      .last_heard_ms = {node.last_heard_ms},
+                      .age_ms = {node.age_ms}};
+  if (node.age_ms) {
+    out.version = node.version;
+    out.started = utc_text(node.started_unix_s);
+    out.labels = labels_response(node.labels);
+    out.disk = responses::NodeDisk{node.disk_total_bytes, node.disk_free_bytes};
+    out.load = responses::NodeLoad{static_cast<double>(node.cpu_per_mille) / 1'000};
+  }
+  return responses::body_text(out);
 }
 
 responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group,
@@ -229,7 +218,7 @@ responses::Range range_response(const service::KeyRange& range, const service::G
                        .start = range.start,
                        .end = range.end,
                        .version = range.version,
-                       .leader = nullable_node(group.leader),
+                       .leader = {responses::unless_zero(group.leader.value)},
                        .members = members_response(group.members)};
   if (stats == nullptr) return out;
   out.size_bytes = stats->size_bytes;

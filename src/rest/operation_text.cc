@@ -1,18 +1,15 @@
 #include "rest/operation_text.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
-
-#include "api/group_id.h"
 #include "api/problem.h"
 #include "api/text.h"
+#include "base/range_groups.h"
+#include "responses/operations.h"
+#include "responses/recovery.h"
+#include "responses/writer.h"
 #include "rest/listing.h"
 
 namespace multiraft::rest {
 namespace {
-
-namespace json = boost::json;
 
 const char* name_of(service::OperationState state) {
   switch (state) {
@@ -65,39 +62,23 @@ std::string waits_for(const service::OperationRecord& operation) {
   return {};
 }
 
-json::object operation_json(const service::OperationRecord& operation,
-                            const service::OperationPage& page) {
-  json::object out;
-  // Strings, because JavaScript would lose digits of 64-bit numbers.
-  out["id"] = to_string(operation.id);
-  out["kind"] = operation_kind_name(operation.kind);
-  if (operation.group) out["group"] = api::group_id_json(operation.group);
-  if (operation.node) out["node"] = operation.node.value;
-  out["state"] = name_of(operation.state);
+responses::Operation operation_response(const service::OperationRecord& operation,
+                                        const service::OperationPage& page) {
   const uint32_t total = std::max<uint32_t>(operation.steps_total, 1);
-  out["progress"] = static_cast<double>(total - std::min(total, operation.steps_left)) / total;
-  out["steps"] = {{"total", operation.steps_total}, {"left", operation.steps_left}};
-  out["detail"] = operation.is_running() ? waits_for(operation) : operation.detail;
+  responses::Operation out{
+      .id = operation.id.value,
+      .kind = operation_kind_name(operation.kind),
+      .group = responses::unless_zero(operation.group.value),
+      .node = responses::unless_zero(operation.node.value),
+      .state = name_of(operation.state),
+      .progress = static_cast<double>(total - std::min(total, operation.steps_left)) / total,
+      .steps = {operation.steps_total, operation.steps_left},
+      .detail = operation.is_running() ? waits_for(operation) : operation.detail,
+      .started = api::time_text(operation.started_ms)};
   if (const auto nodes = page.pending_nodes.find(operation.id); nodes != page.pending_nodes.end()) {
-    out["pending_nodes"] = api::numbers_json(nodes->second);
+    out.pending_nodes = responses::numbers_of(nodes->second);
   }
-  out["started"] = api::time_text(operation.started_ms);
   return out;
-}
-
-/// Borders may be any bytes.
-std::string span_text(std::string_view start, std::string_view end) {
-  std::string text = "{";
-  api::append_bytes(text, "start", start);
-  text += ',';
-  api::append_bytes(text, "end", end);
-  return text + "}";
-}
-
-std::string spans_text(const std::vector<cluster::KeySpan>& spans) {
-  std::string text = "[";
-  for (const cluster::KeySpan& span : spans) append_to_list(text, span_text(span.start, span.end));
-  return text + "]";
 }
 
 }  // namespace
@@ -119,21 +100,19 @@ const char* operation_kind_name(service::OperationKind kind) {
 }
 
 std::string operation_reference_text(service::OperationId id) {
-  return id ? "{\"operation\":\"" + to_string(id) + "\"}\n" : "{}\n";
+  return responses::body_text(responses::OperationReference{responses::unless_zero(id.value)});
 }
 
 std::string operation_text(const service::OperationPage& page) {
-  return json::serialize(operation_json(*page.operations.front(), page)) + "\n";
+  return responses::body_text(operation_response(*page.operations.front(), page));
 }
 
 std::string operations_text(const service::OperationPage& page) {
-  json::array list;
-  for (const auto& operation : page.operations) list.push_back(operation_json(*operation, page));
-  json::object out{{"operations", std::move(list)}};
-  if (page.more) {
-    out["next_page_token"] = std::to_string(page.operations.back()->id.value + 1);
-  }
-  return json::serialize(out) + "\n";
+  responses::Operations out;
+  for (const auto& each : page.operations)
+    out.operations.push_back(operation_response(*each, page));
+  if (page.more) out.next_page_token = std::to_string(page.operations.back()->id.value + 1);
+  return responses::body_text(out);
 }
 
 uint16_t status_of(const service::NewGroupResult& group) {
@@ -149,97 +128,82 @@ std::optional<service::Error> error_of(const service::NewGroupResult& group) {
 }
 
 std::string new_groups_text(const std::vector<service::NewGroupResult>& groups) {
-  json::array list;
+  std::string text = "[";
   for (const service::NewGroupResult& group : groups) {
-    json::object out{{"id", group.outcome.group.value}, {"status", status_of(group)}};
-    if (const auto error = error_of(group)) out["detail"] = error->detail;
-    list.push_back(std::move(out));
+    responses::GroupCreation out{group.outcome.group.value, status_of(group)};
+    if (const auto error = error_of(group)) out.detail = error->detail;
+    append_to_list(text, responses::json_text(out));
   }
-  return json::serialize(list) + "\n";
+  return text + "]\n";
 }
 
 std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
-  json::array groups;
-  for (const service::RecoveryPlan::Group& group : answer.plan.groups) {
-    json::object row{{"id", to_string(group.group)},
-                     {"survivor", group.survivor.node().value},
-                     {"last_term", to_string(group.last_term)},
-                     {"last_index", to_string(group.last_index)},
-                     {"lost", api::numbers_json(group.lost)}};
-    if (group.is_provisional) row["provisional"] = true;
-    if (!dry_run) {
-      row["has_leader"] = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
+  const service::RecoveryPlan& plan = answer.plan;
+  responses::RecoveryResult out{
+      .dry_run = dry_run,
+      .complete = plan.is_complete,
+      .gone = responses::numbers_of(plan.gone),
+      .removed = responses::numbers_of(plan.removed),
+      .registry_survivor = responses::unless_zero(plan.registry_survivor.value)};
+  if (!dry_run) out.unavailable = responses::numbers_of(plan.unavailable);
+  for (const service::RecoveryPlan::Group& group : plan.groups) {
+    responses::RecoveredGroup row{.id = group.group.value,
+                                  .survivor = group.survivor.node().value,
+                                  .last_term = group.last_term.value,
+                                  .last_index = group.last_index.value,
+                                  .lost = responses::numbers_of(group.lost)};
+    if (group.is_provisional) row.provisional = true;
+    if (!dry_run)
+      row.has_leader = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
+    out.groups.push_back(std::move(row));
+  }
+  for (const registry::FillGap& gap : plan.gaps) {
+    if (!gap.heir && !plan.refilled.contains(gap.start)) {
+      out.emptied.push_back({gap.start, gap.end});
+      continue;
     }
-    groups.push_back(std::move(row));
+    auto& spans = gap.heir ? out.inherited : out.refilled;
+    if (!spans) spans.emplace();
+    spans->push_back({gap.start, gap.end});
   }
-  json::array gone;
-  for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
-  std::vector<cluster::KeySpan> emptied;
-  std::vector<cluster::KeySpan> refilled;
-  std::vector<cluster::KeySpan> inherited;
-  for (const registry::FillGap& gap : answer.plan.gaps) {
-    auto& without_heir = answer.plan.refilled.contains(gap.start) ? refilled : emptied;
-    (gap.heir ? inherited : without_heir).push_back({gap.start, gap.end});
-  }
-  json::object out{{"dry_run", dry_run},
-                   {"complete", answer.plan.is_complete},
-                   {"groups", std::move(groups)},
-                   {"gone", std::move(gone)},
-                   {"removed", api::numbers_json(answer.plan.removed)}};
-  if (const NodeId node = answer.plan.registry_survivor) out["registry_survivor"] = node.value;
-  if (!dry_run) {
-    json::array& unavailable = out["unavailable"].emplace_array();
-    for (const GroupId group : answer.plan.unavailable) unavailable.emplace_back(to_string(group));
-  }
-  std::string text = json::serialize(out);
-  text.pop_back();
-  if (!refilled.empty()) text += ",\"refilled\":" + spans_text(refilled);
-  if (!inherited.empty()) text += ",\"inherited\":" + spans_text(inherited);
-  return text + ",\"emptied\":" + spans_text(emptied) + "}\n";
+  return responses::body_text(out);
 }
 
 std::string set_aside_text(const service::SetAsidePage& page) {
-  std::string text = "{\"copies\":[";
+  responses::SetAsideCopies out;
   for (const auto& [id, copy] : page.copies) {
     if (!copy) {
-      append_to_list(text,
-                     json::serialize(json::object{{"id", id}, {"error", copy.status().message()}}));
+      out.copies.push_back({.id = id, .error = copy.status().message()});
       continue;
     }
     const cluster::CopyLabel& label = copy->label;
-    json::object row{{"id", id},
-                     {"group", to_string(copy->group)},
-                     {"reason", label.is_remnant ? "missed_split" : "replaced"},
-                     {"term", to_string(copy->term)},
-                     {"index", to_string(copy->index)},
-                     {"bytes", copy->bytes},
-                     {"saved", api::time_text(label.saved_ms)}};
-    std::string item = json::serialize(row);
-    if (label.version > 0)
-      item.insert(item.size() - 1, ",\"keys\":" + span_text(label.start, label.end));
-    append_to_list(text, item);
+    out.copies.push_back({.id = id,
+                          .group = copy->group.value,
+                          .reason = label.is_remnant ? "missed_split" : "replaced",
+                          .term = copy->term.value,
+                          .index = copy->index.value,
+                          .bytes = copy->bytes,
+                          .saved = api::time_text(label.saved_ms)});
+    if (label.version > 0) out.copies.back().keys = responses::SpanBounds{label.start, label.end};
   }
-  return end_page(std::move(text), page.more ? page.copies.back().first : "");
+  if (page.more) out.next_page_token = page.copies.back().first;
+  return responses::body_text(out);
 }
 
 std::string rebuild_text(const service::RebuildAnswer& answer, bool dry_run) {
-  std::string text = dry_run ? "{\"dry_run\":true,\"groups\":[" : "{\"dry_run\":false,\"groups\":[";
+  responses::RebuildResult out{.dry_run = dry_run, .silent = responses::numbers_of(answer.silent)};
   for (const registry::KnownGroup& group : answer.plan.groups) {
-    if (&group != &answer.plan.groups.front()) text += ',';
-    text += "{\"id\":\"" + to_string(group.group) + "\"";
-    if (group.version > 0) {
-      text += ",\"version\":" + std::to_string(group.version) +
-              ",\"keys\":" + span_text(group.start, group.end);
-    }
-    json::array nodes;
+    responses::FoundGroup found{.id = group.group.value,
+                                .version = responses::unless_zero(group.version)};
+    if (found.version) found.keys = responses::SpanBounds{group.start, group.end};
     for (const auto* replicas : {&group.voters, &group.learners}) {
-      for (const ReplicaId replica : *replicas) nodes.emplace_back(replica.node().value);
+      for (const ReplicaId replica : *replicas) found.nodes.push_back(replica.node().value);
     }
-    text += ",\"nodes\":" + json::serialize(nodes) + "}";
+    out.groups.push_back(std::move(found));
   }
-  return text + "],\"holes\":" + spans_text(answer.plan.holes) +
-         ",\"overlaps\":" + spans_text(answer.plan.overlaps) +
-         ",\"silent\":" + json::serialize(api::numbers_json(answer.silent)) + "}\n";
+  for (const auto& span : answer.plan.holes) out.holes.push_back({span.start, span.end});
+  for (const auto& span : answer.plan.overlaps) out.overlaps.push_back({span.start, span.end});
+  return responses::body_text(out);
 }
 
 }  // namespace multiraft::rest

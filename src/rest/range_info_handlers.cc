@@ -122,14 +122,10 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
 };
 
 std::string cut_text(const std::vector<kv::RangeCut>& cuts) {
-  std::string text = "{\"ranges\":[";
-  for (const kv::RangeCut& cut : cuts) {
-    if (text.back() != '[') text += ',';
-    api::append_number(text += '{', "id", cut.range.value);
-    api::append_number(text += ',', "view", cut.view);
-    text += ",\"keeper\":" + to_string(cut.node) + "}";
-  }
-  return text + "]}\n";
+  responses::Cut out;
+  for (const kv::RangeCut& cut : cuts)
+    out.ranges.push_back({cut.range.value, cut.view, cut.node.value});
+  return responses::body_text(out);
 }
 
 /// For a cluster that is too old for snapshots.

@@ -1,9 +1,6 @@
 // Requests about the state of the cluster: health, events, and metrics of each group.
 
 #include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "api/text.h"
@@ -11,14 +8,13 @@
 #include "http/body_stream.h"
 #include "http/uri.h"
 #include "responses/cluster.h"
+#include "responses/nodes.h"
 #include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/watch/event_streams.h"
 
 namespace multiraft::rest {
 namespace {
-
-namespace json = boost::json;
 
 constexpr uint64_t kEventsDefault = 1'000;
 constexpr uint64_t kEventsMax = 10'000;
@@ -38,14 +34,11 @@ const char* name_of(env::Severity severity) {
   return "";
 }
 
-json::object event_json(const env::KeptEvent& event) {
-  json::object fields;
-  for (const env::EventField& field : event.fields) fields[std::string(field.name)] = field.value;
-  return {{"id", std::to_string(event.id)},
-          {"time", api::time_text(static_cast<uint64_t>(event.unix_ms))},
-          {"severity", name_of(event.severity)},
-          {"text", event.text},
-          {"fields", std::move(fields)}};
+responses::Event event_response(const env::KeptEvent& event) {
+  responses::Event out{event.id, api::time_text(static_cast<uint64_t>(event.unix_ms)),
+                       name_of(event.severity), event.text};
+  for (const env::EventField& field : event.fields) out.labels.set(field.name, field.value);
+  return out;
 }
 
 /// Sends events as server-sent events while the client reads them.
@@ -58,7 +51,7 @@ class EventStream final : public http::BodyStream {
     std::string text;
     for (const env::KeptEvent& event : watch_->take(kEventsPerPiece)) {
       text += "id: " + std::to_string(event.id) + "\nevent: " + name_of(event.severity) +
-              "\ndata: " + json::serialize(event_json(event)) + "\n\n";
+              "\ndata: " + responses::json_text(event_response(event)) + "\n\n";
     }
     if (!text.empty()) pieces.push_back({SharedBytes::copy_of(text), nullptr});
     return State::kOpen;
@@ -121,17 +114,11 @@ void check_stop(Call& call, service::StopRequest request) {
   std::string wrong = call.query.take_flag("allow_small_groups", request.allow_small_groups);
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   auto show = [request](http::ExchangePtr exchange, const service::StopVerdict& verdict) {
-    json::object out;
-    if (request.zone.empty()) {
-      out["node"] = request.node.value;
-    } else {
-      out["zone"] = request.zone;
-    }
-    out["ok"] = verdict.reasons.empty();
-    out["down"] = verdict.is_down;
-    out["reasons"] = json::array(verdict.reasons.begin(), verdict.reasons.end());
-    out["warnings"] = json::array(verdict.warnings.begin(), verdict.warnings.end());
-    send_json(*exchange, json::serialize(out) + "\n");
+    const responses::Verdict out{verdict.reasons.empty(), verdict.is_down, verdict.reasons,
+                                 verdict.warnings};
+    send_json(*exchange, request.zone.empty()
+                             ? responses::body_text(responses::StopVerdict{request.node.value, out})
+                             : responses::body_text(responses::ZoneStopVerdict{request.zone, out}));
   };
   call.context.admin.check_stop(std::move(request),
                                 if_ok(std::move(call.exchange), std::move(show)));
@@ -181,11 +168,11 @@ void list_events(Call& call) {
                                     call.context.admin.watch_events(since, std::move(wake))));
     return call.exchange->finish();
   }
-  json::array list;
+  responses::Events list;
   for (const env::KeptEvent& event : call.context.admin.events(since, static_cast<size_t>(limit))) {
-    list.push_back(event_json(event));
+    list.events.push_back(event_response(event));
   }
-  send_json(*call.exchange, json::serialize(json::object{{"events", std::move(list)}}) + "\n");
+  send_json(*call.exchange, responses::body_text(list));
 }
 
 void show_group_metrics(Call& call) {

@@ -1,18 +1,16 @@
 #include "rest/traffic_history.h"
 
 #include <algorithm>
-#include <cstdio>
 
+#include "responses/nodes.h"
+#include "responses/writer.h"
 #include "rest/routes/route.h"
 
 namespace multiraft::rest {
 namespace {
 
-std::string quotient_text(uint64_t dividend, int64_t divisor) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.9g",
-                static_cast<double>(dividend) / static_cast<double>(divisor));
-  return text;
+double quotient(uint64_t dividend, int64_t divisor) {
+  return static_cast<double>(dividend) / static_cast<double>(divisor);
 }
 
 }  // namespace
@@ -56,17 +54,15 @@ uint64_t TrafficHistory::p99_us(const Counts& counts) {
 }
 
 std::string TrafficHistory::text(NodeId node, size_t count) const {
-  std::string out = "{\"node\":" + to_string(node) +
-                    ",\"interval_s\":" + std::to_string(kIntervalSeconds) + ",\"samples\":[";
+  responses::Traffic out{node.value, kIntervalSeconds};
   const MutexLock lock(mutex_);
   for (size_t i = samples_.size() - std::min(count, samples_.size()); i < samples_.size(); ++i) {
     const Sample& each = samples_[i];
-    if (out.back() != '[') out += ',';
-    out += "{\"requests_per_s\":" + quotient_text(each.requests, kIntervalSeconds);
-    out += ",\"errors_per_s\":" + quotient_text(each.failures, kIntervalSeconds);
-    out += ",\"p99_ms\":" + (each.requests > 0 ? quotient_text(each.p99_us, 1'000) : "null") + "}";
+    out.samples.push_back(
+        {quotient(each.requests, kIntervalSeconds), quotient(each.failures, kIntervalSeconds)});
+    if (each.requests > 0) out.samples.back().p99_ms.value = quotient(each.p99_us, 1'000);
   }
-  return out + "]}\n";
+  return responses::body_text(out);
 }
 
 }  // namespace multiraft::rest

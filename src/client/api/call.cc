@@ -2,11 +2,22 @@
 
 #include <boost/json/serialize.hpp>
 
+#include "base/base64.h"
+
 namespace multiraft::client_api {
 
 client::Request make_request(std::string method, std::string target, const json::value& body) {
   if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
   return {std::move(method), std::move(target), {}, json::serialize(body), "application/json"};
+}
+
+void add_parameter(client::Request& request, std::string_view name, std::string_view value) {
+  request.target += request.target.find('?') == std::string::npos ? '?' : '&';
+  request.target.append(name).append("=").append(client::percent_encode(value));
+}
+
+void add_key_parameter(client::Request& request, std::string_view name, std::string_view key) {
+  add_parameter(request, std::string(name) + "_base64", encode_base64(key, Base64::kUrl));
 }
 
 std::string segment(std::string_view name) { return "/" + client::percent_encode(name); }

@@ -30,6 +30,9 @@ struct Shape {
   std::string_view field{};  ///< A field that the document always has. May be empty.
 };
 
+void add_parameter(client::Request& request, std::string_view name, std::string_view value);
+void add_key_parameter(client::Request& request, std::string_view name, std::string_view key);
+
 template <class Response = NoFields>
 struct Call {
   client::Request request;
@@ -46,9 +49,13 @@ struct Call {
   }
   /// Percent-encodes `value`, and adds nothing if it is empty.
   Call with_parameter(std::string_view name, std::string_view value) && {
-    if (value.empty()) return std::move(*this);
-    request.target += request.target.find('?') == std::string::npos ? '?' : '&';
-    request.target.append(name).append("=").append(client::percent_encode(value));
+    if (!value.empty()) add_parameter(request, name, value);
+    return std::move(*this);
+  }
+  /// Adds the parameter `name`_base64, even for an empty key. Two long keys fit into the target of
+  /// a request only in this form.
+  Call with_key(std::string_view name, std::string_view key) && {
+    add_key_parameter(request, name, key);
     return std::move(*this);
   }
 };

@@ -4,7 +4,8 @@
 
 #include "client/policy.h"
 #include "client/problem.h"
-#include "responses/json_fields.h"
+#include "responses/problem.h"
+#include "responses/reader.h"
 
 namespace multiraft::client_api {
 
@@ -47,7 +48,7 @@ Status status_of(const Failure& failure) {
                       : failure.status();
   }
   const std::string code(client::problem_code(*failure));
-  const std::string detail = responses::text_in(responses::parse_json(failure->body), "detail");
+  const std::string detail = responses::from_text<responses::Problem>(failure->body).detail;
   Status problem =
       status_for(failure->status, detail + " (" + code + ", " + failure->endpoint + ")");
   if (!code.empty()) return problem;

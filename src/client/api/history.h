@@ -1,5 +1,5 @@
 #pragma once
-// The routes that show snapshots, feeds, fences and the records of backups.
+// The routes about snapshots, feeds, fences and the records of backups.
 
 #include <string>
 #include <string_view>
@@ -20,6 +20,12 @@ inline Call<responses::Feeds> list_feeds() {
 }
 inline Call<responses::Feed> get_feed(std::string_view name) {
   return {make_request("GET", "/v1/feeds" + segment(name)), {"a feed", "state"}};
+}
+inline Call<responses::Feed> put_feed(std::string_view name, const json::value& body) {
+  return {make_request("PUT", "/v1/feeds" + segment(name), body)};
+}
+inline Call<> acknowledge_feed(std::string_view name, const json::value& body) {
+  return {make_request("POST", "/v1/feeds" + segment(name) + "/ack", body)};
 }
 inline Call<> delete_feed(std::string_view name) {
   return {make_request("DELETE", "/v1/feeds" + segment(name))};

@@ -23,6 +23,10 @@ struct Filler {
   void fill(TextForm, std::string& text) { text = "\\\t\u00e9" + std::to_string(++count); }
   void fill(BytesForm, std::string& text) { text = std::string(bytes) + std::to_string(++count); }
   void fill(NumberForm, uint64_t& number) { number = UINT64_MAX - ++count; }
+  void fill(RealForm, double& number) { number = static_cast<double>(++count) + 0.5; }
+  void fill(LabelsForm, Labels& labels) {
+    labels.pairs = {{"a\"", "b"}, {"c", std::to_string(++count)}};
+  }
   static void fill(FlagForm, bool& flag) { flag = true; }
   template <HasFields T>
   void fill(ObjectForm, T& object) {

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "api/user_json.h"
+#include "responses/writer.h"
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
-#include "rest/listing.h"
 
 namespace multiraft::rest {
 namespace {
@@ -16,22 +16,19 @@ void change_revocation(Call& call, service::Change change) {
 }
 
 std::string key_table_text(const service::KeyTable& table) {
-  std::string text = "{\"revocations\":[";
+  responses::Revocations out;
   for (const auto* list : {&table.revoked, &table.pending}) {
     for (const service::Revocation& each : *list) {
-      append_to_list(text,
-                     api::revocation_text(each.fingerprint, each.note, list == &table.pending));
+      out.revocations.push_back(
+          {each.fingerprint, each.note, list == &table.pending ? "pending" : "revoked"});
     }
   }
-  text += "],\"nodes\":[";
   for (const auto& keys : table.nodes) {
-    const std::string& in_use = keys.fingerprints.back();
-    append_to_list(text, "{\"id\":" + to_string(keys.node) +
-                             ",\"fingerprint\":" + (in_use.empty() ? "null" : '"' + in_use + '"') +
-                             ",\"revoked_on_removal\":" +
-                             (table.is_revoked_on_removal(keys) ? "true}" : "false}"));
+    out.nodes.push_back({keys.node.value,
+                         {responses::unless_empty(keys.fingerprints.back())},
+                         table.is_revoked_on_removal(keys)});
   }
-  return text + "]}\n";
+  return responses::body_text(out);
 }
 
 }  // namespace

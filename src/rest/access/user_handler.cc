@@ -5,31 +5,31 @@
 
 #include "api/user_json.h"
 #include "http/uri.h"
+#include "responses/writer.h"
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
-#include "rest/listing.h"
 #include "rest/preconditions.h"
 
 namespace multiraft::rest {
 namespace {
 
 /// Caches must keep neither a token nor what differs by user.
-void send_private(http::Exchange& exchange, std::string json, uint16_t status = 200) {
+void send_private(http::Exchange& exchange, const auto& response, uint16_t status = 200) {
   exchange.response.add_header("Cache-Control", "no-store");
-  fill_charged_text(exchange, kJsonType, std::move(json) + "\n");
+  fill_charged_text(exchange, kJsonType, responses::body_text(response));
   if (status != 200) exchange.response.status = status;
   exchange.finish();
 }
 
 void send_user(http::Exchange& exchange, const auth::User& user) {
   add_record_etag(exchange, service::etag_of(user));
-  send_json(exchange, api::user_text(user) + "\n");
+  send_json(exchange, responses::body_text(api::user_response(user)));
 }
 
 void send_tokens(http::Exchange& exchange, const auth::User& user) {
-  std::string text = "{\"tokens\":[";
-  for (const auth::Token& token : user.tokens) append_to_list(text, api::token_text(token));
-  send_private(exchange, std::move(text) + "]}");
+  responses::Tokens list;
+  for (const auth::Token& token : user.tokens) list.tokens.push_back(api::token_response(token));
+  send_private(exchange, list);
 }
 
 constexpr const char* kNotATokenId = "the id of a token must have 16 hexadecimal digits";
@@ -78,21 +78,21 @@ void describe_user(Call& call, void (*send)(http::Exchange&, const auth::User&))
 
 void whoami(Call& call) {
   const auth::User* user = call.caller.user.get();
-  std::string text = "{\"user\":" + (user != nullptr ? "\"" + user->name + "\"" : "null");
-  text += ",\"grants\":";
-  text +=
-      user != nullptr ? api::grants_text(user->grants) : api::grants_text({{auth::Role::kAdmin}});
-  text.append(",\"security\":\"").append(to_string(call.context.security_mode())).append("\"}");
-  send_private(*call.exchange, text);
+  responses::Identity identity{.grants = user != nullptr
+                                             ? api::grants_response(user->grants)
+                                             : api::grants_response({{auth::Role::kAdmin}}),
+                               .security = std::string(to_string(call.context.security_mode()))};
+  if (user != nullptr) identity.user.value = user->name;
+  send_private(*call.exchange, identity);
 }
 
 // -- Users.
 
 void list_users(Call& call) {
   const auto list = [](http::ExchangePtr exchange, const service::Users& users) {
-    std::string text = "{\"users\":[";
-    for (const auto& user : users->users()) append_to_list(text, api::user_text(*user));
-    send_private(*exchange, text + "]}");
+    responses::Users all;
+    for (const auto& user : users->users()) all.users.push_back(api::user_response(*user));
+    send_private(*exchange, all);
   };
   call.context.admin.list_users(call.caller, if_ok(std::move(call.exchange), list));
 }
@@ -136,9 +136,10 @@ void create_token(Call& call) {
   const std::string secret = auth::token_text(random);
   const uint64_t now_ms = call.context.admin.unix_ms();
   add.token = {auth::hash_of(secret), now_ms, ttl_seconds > 0 ? now_ms + ttl_seconds * 1000 : 0};
-  change_users(call, add, [text = api::token_text(add.token, secret)](http::Exchange& exchange) {
-    send_private(exchange, text, 201);
-  });
+  const responses::Token token = api::token_response(add.token);
+  const responses::CreatedToken created{token.id, secret, token.created_at, token.expires_at};
+  change_users(call, add,
+               [created](http::Exchange& exchange) { send_private(exchange, created, 201); });
 }
 
 void restore_token(Call& call) {

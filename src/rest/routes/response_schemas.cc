@@ -51,6 +51,10 @@ class SchemaWriter {
   json::object schema(responses::TextForm form, std::string_view) const { return named(form.type); }
   json::object schema(responses::BytesForm, std::string_view) const { return named("string"); }
   json::object schema(responses::NumberForm form, uint64_t) const { return named(form.type); }
+  json::object schema(responses::RealForm, double) const { return named("number"); }
+  json::object schema(responses::LabelsForm, const responses::Labels&) const {
+    return named("labels");
+  }
   json::object schema(responses::FlagForm, bool) const { return named("boolean"); }
   template <responses::HasFields T>
   json::object schema(responses::ObjectForm, const T& object) const {

@@ -32,9 +32,13 @@ class PublishedSchemas : public testing::Test {
       ASSERT_NE(found, nullptr) << "responses/all.h lacks " << target;
       return compare(value, found->as_object(), path);
     }
-    if (schema.contains("oneOf")) return;
+    if (schema.contains("oneOf") || schema.contains("additionalProperties")) return;
     if (value.is_null()) {
       EXPECT_TRUE(schema.contains("nullable")) << path;
+      return;
+    }
+    if (schema.at("type") == "number") {
+      EXPECT_TRUE(value.is_number()) << path;
       return;
     }
     const char* type = value.is_object()   ? "object"
