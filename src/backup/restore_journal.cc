@@ -84,6 +84,7 @@ Result<kv::Revision> RestoreJournal::renumber(const registry::RestoreSource& sou
 }
 
 Status RestoreJournal::advance(registry::RestorePosition position) {
+  if (run_ == 0) return Status::ok();
   return record({.action = Action::kAdvance, .run = run_, .position = position});
 }
 

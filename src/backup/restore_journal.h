@@ -39,6 +39,7 @@ class RestoreJournal {
                              uint64_t files, kv::Revision floor_min, uint64_t edition = 0);
   /// Continues this run under a higher number, and returns that as the new floor.
   Result<kv::Revision> renumber(const registry::RestoreSource& source, kv::Revision floor_min);
+  /// Does nothing without start(), because the restore of a single store has no record.
   Status advance(registry::RestorePosition position);
   Status finish();
   /// Ends the unfinished restore, which must exist, without completing it.
