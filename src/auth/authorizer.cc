@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/range_groups.h"
+#include "base/span.h"
 
 namespace multiraft::auth {
 namespace {
@@ -39,15 +40,6 @@ bool applies(const Grant& grant, Role role, Space space) {
   return grant.scope == space.scope && grant.group == space.group;
 }
 
-/// The first key after all that have this prefix; empty if there is none.
-std::string first_key_after(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (!prefix.empty()) {
-    prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  }
-  return prefix;
-}
-
 const Grant* grant_for(std::span<const Grant> grants, Role role, Space space,
                        std::string_view key) {
   for (const Grant& grant : grants) {
@@ -59,7 +51,7 @@ const Grant* grant_for(std::span<const Grant> grants, Role role, Space space,
 bool touches(std::span<const Grant> grants, Role role, Space space, std::string_view border) {
   return std::any_of(grants.begin(), grants.end(), [&](const Grant& grant) {
     return applies(grant, role, space) &&
-           (border.starts_with(grant.prefix) || border == first_key_after(grant.prefix));
+           (border.starts_with(grant.prefix) || border == prefix_end(grant.prefix));
   });
 }
 
@@ -67,13 +59,13 @@ bool covers(std::span<const Grant> grants, Space space, const Interval& interval
   const Role role = interval.role;
   if (interval.is_key) return grant_for(grants, role, space, interval.start) != nullptr;
   std::string next(interval.start.empty() ? kLowestKey : interval.start);
-  if (!interval.end.empty() && interval.end <= next) {
+  if (Span(next, interval.end).is_empty()) {
     return touches(grants, role, space, next) && touches(grants, role, space, interval.end);
   }
   // Each step passes the end of a grant, so there are no more steps than grants.
   while (const Grant* grant = grant_for(grants, role, space, next)) {
-    next = first_key_after(grant->prefix);
-    if (next.empty() || (!interval.end.empty() && next >= interval.end)) return true;
+    next = prefix_end(grant->prefix);
+    if (!ends_before(next, interval.end)) return true;
   }
   return false;
 }
@@ -93,7 +85,7 @@ std::optional<Role> missing_role(std::span<const Grant> grants, const Demand& de
 
 bool includes(std::span<const Grant> grants, std::span<const Grant> others) {
   return std::all_of(others.begin(), others.end(), [grants](const Grant& other) {
-    const std::string end = first_key_after(other.prefix);
+    const std::string end = prefix_end(other.prefix);
     return covers(grants, {other.scope, other.group}, {other.role, other.prefix, end});
   });
 }

@@ -48,6 +48,11 @@ struct Span {
   }
   /// True if some key is in both spans.
   constexpr bool overlaps(Span other) const { return !intersection(other).is_empty(); }
+  /// The same for spans that have keys. A span without keys meets one that has its bounds inside.
+  /// The results of log entries that name such a span depend on this.
+  constexpr bool meets(Span other) const {
+    return ends_after(other.start) && other.ends_after(start);
+  }
   /// The higher start and the lower end. If the spans are disjoint, the result is_empty().
   constexpr Span intersection(Span other) const {
     return {std::max(start, other.start), min_end(end, other.end)};

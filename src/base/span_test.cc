@@ -56,6 +56,7 @@ RC_GTEST_PROP(SpanTest, CombinesLikeSets, ()) {
   std::ranges::set_intersection(listed(a), listed(b), std::inserter(both, both.end()));
   RC_ASSERT(listed(Span(a).intersection(b)) == both);
   RC_ASSERT(Span(a).overlaps(b) == !both.empty());
+  if (!listed(a).empty() && !listed(b).empty()) RC_ASSERT(Span(a).meets(b) == !both.empty());
   if (!listed(b).empty()) RC_ASSERT(Span(a).covers(b) == (both == listed(b)));
 }
 
@@ -84,6 +85,13 @@ TEST(SpanTest, CoversASpanWithoutKeysOnlyWithinItsBounds) {
   EXPECT_TRUE(Span("b", "d").covers({"d", "d"}));
   EXPECT_FALSE(Span("b", "d").covers({"a", "a"}));
   EXPECT_FALSE(Span("b", "d").covers({"e", "e"}));
+}
+
+TEST(SpanTest, MeetsASpanWithoutKeysOnlyWithinItsBounds) {
+  EXPECT_TRUE(Span("b", "e").meets({"c", "c"}));
+  EXPECT_TRUE(Span("b", "e").meets({"d", "c"}));
+  EXPECT_FALSE(Span("b", "e").meets({"c", "b"}));
+  EXPECT_FALSE(Span("b", "e").meets({"e", "c"}));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/span.h"
 #include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 
@@ -125,7 +126,7 @@ std::string border_within(const service::KeyRange& range, const RangeRequest& re
   if (!is_for_span(request)) return {};
   const service::ScanQuery& span = request.span;
   if (span.reverse) return span.start < range.start ? range.start : std::string();
-  return span.end.empty() || range.end < span.end ? range.end : std::string();
+  return ends_before(range.end, span.end) ? range.end : std::string();
 }
 
 service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span) {

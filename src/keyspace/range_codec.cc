@@ -8,6 +8,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
@@ -118,11 +119,11 @@ void request_fields(Io& io, T& request) {
     io(request.token, span.start, span.end);
     io.require(request.token.size() <= limits::kIdempotencyKeyBytesMax);
     io.require(std::max(span.start.size(), span.end.size()) <= limits::kKeyBytesMax);
-    io.require(span.end.empty() || span.start < span.end);
+    io.require(!span_of(span).is_empty());
   } else if (request.is_span_command() || request.kind == Kind::kChanges) {
     io(span.start, span.end);
     io.require(std::max(span.start.size(), span.end.size()) <= kCursorBytesMax);
-    io.require(span.end.empty() || span.start < span.end);
+    io.require(!span_of(span).is_empty());
   }
   if (request.kind == Kind::kChanges) {
     auto& changes = request.changes;
@@ -248,7 +249,7 @@ service::ChangesAnswer read_saved_changes(FieldDecoder& io, const SharedBytes& b
     if (key.empty()) {
       kv::DeletedSpan& span = page.deleted_spans.emplace_back();
       io(span.revision, span.start, span.end);
-      io.require(page.changes.empty() && (span.end.empty() || span.start < span.end));
+      io.require(page.changes.empty() && !span_of(span).is_empty());
       continue;
     }
     kv::SavedChange& each = page.changes.emplace_back();

@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "keyspace/history/cut_round.h"
 
 namespace multiraft::keyspace {
@@ -85,7 +86,7 @@ std::vector<service::ScanQuery> divide_by_ranges(const service::RangeDirectory& 
                                                  const std::string& start, const std::string& end) {
   std::vector<service::ScanQuery> parts{{start, end}};
   for (const service::KeyRange& range : ranges_of_span(directory, start, end)) {
-    if (range.start <= parts.back().start || (!end.empty() && range.start >= end)) continue;
+    if (range.start <= parts.back().start || !Span(start, end).ends_after(range.start)) continue;
     parts.back().end = range.start;
     parts.push_back({range.start, end});
   }

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "kv/counter.h"
 #include "kv/fence_runner.h"
 #include "kv/pins/pin_runner.h"
@@ -197,7 +198,7 @@ Status Runner::run(Outcome& outcome) {
     case CommandKind::kDelete:
       return run_write(outcome);
     case CommandKind::kDeleteRange:
-      if (!command_.end.empty() && command_.key >= command_.end) return Status::ok();
+      if (Span(command_.key, command_.end).is_empty()) return Status::ok();
       if (pins_.overlaps(command_.key, command_.end)) return run_piece_of_deletion(outcome);
       return rows_.erase_range(command_.key, command_.end, revision_);
     case CommandKind::kTransaction:
@@ -366,8 +367,7 @@ Status Runner::run_piece_of_deletion(Outcome& outcome) {
     bytes += keys.emplace_back(key).size() + stored_bytes;
     return true;
   };
-  MR_RETURN_IF_ERROR(
-      rows_.walk(command_.key, command_.end.empty() ? keyspace_end() : command_.end, take));
+  MR_RETURN_IF_ERROR(rows_.walk(command_.key, closed_end(command_.end), take));
   admission::Meter::count(keys.size() * admission::kRowCost + bytes);
   for (const std::string& key : keys) {
     if (rows_.is_piece_full()) {

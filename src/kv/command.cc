@@ -12,6 +12,7 @@
 #include "base/cluster_version.h"
 #include "base/feature.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/command_format.h"
 #include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
@@ -289,7 +290,7 @@ SharedBytes encode_report(const StateReport& report) {
 }
 
 SharedBytes encode_claim(std::string_view start, std::string_view end) {
-  MR_ASSERT(end.empty() || start < end);
+  MR_ASSERT(!Span(start, end).is_empty());
   return encode_span(CommandKind::kClaim, start, end, {});
 }
 

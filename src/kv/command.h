@@ -117,6 +117,10 @@ struct Compare {
 inline constexpr std::string_view kLowestKey("\0", 1);
 /// A bound above all keys.
 std::string_view keyspace_end();
+/// The end of a span, for code that needs an upper bound.
+inline std::string_view closed_end(std::string_view end) {
+  return end.empty() ? keyspace_end() : end;
+}
 /// An empty `start` or `end` is replaced, so that the spans of transactions always have two bounds.
 Compare count_compare(std::string_view start, std::string_view end, uint64_t count);
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/command.h"
 #include "kv/command_format.h"
 #include "kv/fence_command.h"
@@ -129,7 +130,7 @@ ResultCode Decoder::span() {
   if (!claims) token();
   out_.key = in_.bytes(start_bytes);
   out_.end = in_.bytes(end_bytes);
-  if (claims && !out_.end.empty() && out_.key >= out_.end) return ResultCode::kBadCommand;
+  if (claims && Span(out_.key, out_.end).is_empty()) return ResultCode::kBadCommand;
   return verdict(complete(!out_.options.token.empty()),
                  start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax);
 }
@@ -216,7 +217,7 @@ ResultCode Decoder::load() {
       const std::string_view start = in_.bytes(in_.u16());
       const std::string_view end = in_.bytes(in_.u16());
       // The seal needs a higher floor.
-      if (load.floor >= kLoadFloorMax || (!end.empty() && end <= start)) in_.fail();
+      if (load.floor >= kLoadFloorMax || Span(start, end).is_empty()) in_.fail();
       load.closes.emplace_back(start, end);
     }
     if (!load.needs_stamp()) return ResultCode::kBadCommand;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "kv/row_keys.h"
 #include "kv/transaction_reads.h"
 #include "kv/txn/txn_table.h"
@@ -23,7 +24,7 @@ bool is_held(const FenceMark& wanted, FenceMark::Phase phase, const WriteFences&
     if (!mark.contains(next)) continue;
     if (mark.id != wanted.id || mark.token != wanted.token) return false;
     if (mark.is_broken || mark.phase < phase) return false;
-    if (mark.end.empty() || !wanted.contains(mark.end)) return true;
+    if (!ends_before(mark.end, wanted.end)) return true;
     next = mark.end;
   }
   return false;

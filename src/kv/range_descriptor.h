@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/pins/change_marks.h"
 #include "kv/pins/pin.h"
 #include "kv/restore_mark.h"
@@ -73,15 +74,14 @@ struct RangeDescriptor {
   /// True if the key lies within the borders.
   bool contains(std::string_view key) const {
     if (kind == Kind::kExplicit) return true;
-    return version > 0 && key >= start && (end.empty() || key < end);
+    return version > 0 && span_of(*this).contains(key);
   }
   /// True if the key may be read and written here.
   bool owns(std::string_view key) const { return !frozen && contains(key); }
   /// True if it owns all keys in [first, behind). An empty `behind` is the end of the keyspace.
   bool owns(std::string_view first, std::string_view behind) const {
     if (kind == Kind::kExplicit) return true;
-    return !frozen && version > 0 && first >= start &&
-           (end.empty() || (!behind.empty() && behind <= end));
+    return !frozen && version > 0 && span_of(*this).covers({first, behind});
   }
   friend bool operator==(const RangeDescriptor&, const RangeDescriptor&) = default;
 };
@@ -204,7 +204,7 @@ inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   if (is_store ? out.version > 0 : tag > kFrozenRangeTag) return false;
   // The highest bit of a stored revision is used as a flag, so the base must not reach it.
   return !in.failed() && out.base < uint64_t{1} << 62 && start_bytes <= limits::kKeyBytesMax &&
-         end_bytes <= limits::kKeyBytesMax && (out.end.empty() || out.start < out.end);
+         end_bytes <= limits::kKeyBytesMax && !span_of(out).is_empty();
 }
 
 struct Transaction;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/span.h"
 #include "kv/command.h"
 #include "kv/range_descriptor.h"
 
@@ -27,14 +28,14 @@ RestoreMark RestoreMark::within(std::string_view first, std::string_view behind)
   if (!closes_span(first, behind)) return {};
   RestoreMark part = *this;
   if (start < first) part.start = first;
-  if (end.empty() || (!behind.empty() && behind < end)) part.end = behind;
+  if (ends_before(behind, end)) part.end = behind;
   return part;
 }
 
 void RestoreMark::extend(const RestoreMark& other) {
   if (!other.run) return;
   if (!run || other.start < start) start = other.start;
-  if (!run || other.end.empty() || (!end.empty() && end < other.end)) end = other.end;
+  if (!run || ends_before(end, other.end)) end = other.end;
   run = std::max(run, other.run);
 }
 

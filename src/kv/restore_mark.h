@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/span.h"
 #include "kv/types.h"
 
 namespace multiraft::kv {
@@ -23,12 +24,10 @@ struct RestoreMark {
   uint64_t file = 0;
 
   bool empty() const { return !run && file == 0; }
-  bool closes_key(std::string_view key) const {
-    return run && key >= start && (end.empty() || key < end);
-  }
+  bool closes_key(std::string_view key) const { return run && span_of(*this).contains(key); }
   /// True if any of the keys [first, behind) is closed.
   bool closes_span(std::string_view first, std::string_view behind) const {
-    return run && (end.empty() || first < end) && (behind.empty() || start < behind);
+    return run && span_of(*this).meets({first, behind});
   }
   /// True if a client's command reads, writes or locks a closed key.
   bool closes(const CommandView& command) const;

@@ -42,7 +42,7 @@ std::string_view keyspace_end() {
 Compare count_compare(std::string_view start, std::string_view end, uint64_t count) {
   return {.kind = Compare::Kind::kCount,
           .key = std::max(start, kLowestKey),
-          .end = end.empty() ? keyspace_end() : end,
+          .end = closed_end(end),
           .count = static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX))};
 }
 

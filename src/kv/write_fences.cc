@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/command.h"
 
 namespace multiraft::kv {
@@ -48,7 +49,7 @@ bool continues(const FenceMark& left, const FenceMark& right) {
 FenceMark FenceMark::within(std::string_view first, std::string_view behind) const {
   FenceMark part = *this;
   if (start < first) part.start = first;
-  if (end.empty() || (!behind.empty() && behind < end)) part.end = behind;
+  if (ends_before(behind, end)) part.end = behind;
   return part;
 }
 
@@ -121,7 +122,7 @@ WriteFences WriteFences::with(const FenceMark& mark) const {
   state.marks = {mark};
   for (const FenceMark& other : marks()) {
     if (other.start < mark.start) state.marks.push_back(other.within({}, mark.start));
-    if (!mark.end.empty() && other.overlaps(mark.end, {})) {
+    if (ends_before(mark.end, other.end)) {
       state.marks.push_back(other.within(mark.end, {}));
     }
   }
@@ -168,7 +169,7 @@ bool WriteFences::decode(ByteReader& in) {
   State state;
   FieldDecoder{in}(state.marks, state.lifted, state.lifted_through);
   const auto overlap = [](const FenceMark& left, const FenceMark& right) {
-    return left.end.empty() || right.start < left.end;
+    return span_of(left).ends_after(right.start);
   };
   const auto is_too_long = [](const FenceMark& mark) {
     return std::max(mark.start.size(), mark.end.size()) > limits::kKeyBytesMax;

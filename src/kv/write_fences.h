@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/field_codec.h"
+#include "base/span.h"
 #include "multiraft/status.h"
 
 namespace multiraft::kv {
@@ -37,9 +38,9 @@ struct FenceMark {
   std::string start{};
   std::string end{};  ///< Empty: the end of the keyspace.
 
-  bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
+  bool contains(std::string_view key) const { return span_of(*this).contains(key); }
   bool overlaps(std::string_view first, std::string_view behind) const {
-    return (behind.empty() || start < behind) && (end.empty() || first < end);
+    return span_of(*this).meets({first, behind});
   }
   /// The part of the mark in a span that it overlaps.
   FenceMark within(std::string_view first, std::string_view behind) const;
@@ -51,7 +52,7 @@ constexpr FenceMark::Phase last_of(FenceMark::Phase) { return FenceMark::Phase::
 template <class Io, MaybeConst<FenceMark> T>
 void fields(Io& io, T& mark) {
   io(mark.id, mark.token, mark.phase, mark.is_broken, mark.start, mark.end);
-  io.require(mark.id != 0 && (mark.end.empty() || mark.start < mark.end));
+  io.require(mark.id != 0 && !span_of(mark).is_empty());
 }
 
 /// Immutable, and shared by its copies. Functions that look for a fence return its id, or 0.

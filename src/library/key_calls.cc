@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "base/span.h"
+
 namespace multiraft::library {
 
 Status check_key(std::string_view key) {
@@ -21,14 +23,14 @@ Status check_span(const KeySpan& span) {
     return {StatusCode::kInvalidArgument,
             "the start and end of a span may have at most 4 KiB each"};
   }
-  if (!span.end.empty() && span.end <= span.start)
+  if (Span(span).is_empty())
     return {StatusCode::kInvalidArgument, "a span must end after its start"};
   return Status::ok();
 }
 
 Status check_position(const KeySpan& span, const KeyWatchPosition& position) {
-  if (position.empty() || (position.begin()->first == span.start &&
-                           (span.end.empty() || position.rbegin()->first < span.end))) {
+  if (position.empty() ||
+      (position.begin()->first == span.start && Span(span).ends_after(position.rbegin()->first))) {
     return Status::ok();
   }
   return {StatusCode::kInvalidArgument, "the position belongs to a watch of other keys"};

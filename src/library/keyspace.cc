@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "base/limits.h"
+#include "base/span.h"
 #include "keyspace/router.h"
 #include "kv/command.h"
 #include "kv/counter.h"
@@ -239,7 +240,7 @@ Result<uint64_t> Keyspace::count(const KeySpan& span, Consistency consistency) c
 Status Keyspace::erase_all(const KeySpan& span, const KeyEraseOptions& options) {
   MR_RETURN_IF_ERROR(library::check_token(options.idempotency_key));
   MR_RETURN_IF_ERROR(library::check_span(span));
-  if (span.start.empty() && span.end.empty()) {
+  if (Span(span).is_all()) {
     return library::invalid(
         "an empty span or prefix would delete all keys; if you mean that, start it at one zero "
         "byte");

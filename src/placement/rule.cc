@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/span.h"
 
 namespace multiraft::placement {
 namespace {
@@ -42,11 +43,6 @@ Status validate_constraints(const Rule& rule, const std::vector<Constraint>& con
     }
   }
   return {};
-}
-
-/// True if `a` ends before `b`. An empty end means the end of the keyspace.
-bool ends_before(std::string_view a, std::string_view b) {
-  return !a.empty() && (b.empty() || a < b);
 }
 
 /// True if `a` takes precedence where both rules apply to all keys.
@@ -92,9 +88,8 @@ Status validate(const Rule& rule) {
   if (rule.start.size() > limits::kKeyBytesMax || rule.end.size() > limits::kKeyBytesMax) {
     return invalid(rule, "start or end is longer than a key may be");
   }
-  if (!rule.end.empty() && rule.end <= rule.start)
-    return invalid(rule, "end must be greater than start");
-  if (rule.id == kDefaultRule && !(rule.start.empty() && rule.end.empty())) {
+  if (span_of(rule).is_empty()) return invalid(rule, "end must be greater than start");
+  if (rule.id == kDefaultRule && !span_of(rule).is_all()) {
     return invalid(rule, "it is for all keys, and has neither start nor end");
   }
   if (rule.voters == 0) return invalid(rule, "at least one voter is needed");
@@ -154,8 +149,8 @@ std::string_view RuleSet::border_within(std::string_view start, std::string_view
   // A stronger rule for some of the keys would apply to them if they were a separate range.
   for (size_t i = 0; i < governing; ++i) {
     const Rule& rule = rules_[i];
-    const bool begins_within = rule.start > start && (end.empty() || rule.start < end);
-    const bool ends_within = !rule.end.empty() && rule.end > start && ends_before(rule.end, end);
+    const bool begins_within = rule.start > start && Span(start, end).ends_after(rule.start);
+    const bool ends_within = rule.end > start && ends_before(rule.end, end);
     if (!begins_within && !ends_within) continue;
     const std::string_view border = begins_within ? rule.start : rule.end;
     if (first.empty() || border < first) first = border;

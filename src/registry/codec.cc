@@ -123,7 +123,7 @@ void range_fields(Io& io, T& range) {
   io(range.version, range.start, range.end, range.offspring, range.offspring_term);
   io.require(range.start.size() <= limits::kKeyBytesMax);
   io.require(range.end.size() <= limits::kKeyBytesMax);
-  io.require(range.end.empty() || range.start < range.end);
+  io.require(!span_of(range).is_empty());
 }
 
 void encode(const NodeRecord& node, uint32_t version, FieldEncoder& io) {

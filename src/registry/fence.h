@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/field_codec.h"
+#include "base/span.h"
 
 namespace multiraft::registry {
 
@@ -46,7 +47,7 @@ struct FenceRecord {
   bool is_loss() const { return holder == kLossHolder; }
   /// An empty `behind` is the end of the keyspace.
   bool overlaps(std::string_view first, std::string_view behind) const {
-    return (end.empty() || first < end) && (behind.empty() || start < behind);
+    return span_of(*this).meets({first, behind});
   }
 
   static constexpr size_t kEncodedBytesMin = 42;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/span.h"
+
 namespace multiraft::registry {
 
 RangeMap::RangeMap() : chunks_(std::make_shared<const Chunks>()) {}
@@ -57,7 +59,7 @@ bool RangeMap::is_disjoint() const {
   const RangeEntry* before = nullptr;
   bool disjoint = true;
   for_each([&](const RangeEntry& entry) {
-    disjoint = disjoint && (!before || (!before->end.empty() && before->end <= entry.start));
+    disjoint = disjoint && (!before || !span_of(*before).ends_after(entry.start));
     before = &entry;
   });
   return disjoint;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/span.h"
 #include "multiraft/types.h"
 
 namespace multiraft::registry {
@@ -20,7 +21,7 @@ struct RangeEntry {
   GroupId group;
   uint64_t version = 0;  ///< Version of the borders.
 
-  bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
+  bool contains(std::string_view key) const { return span_of(*this).contains(key); }
   friend bool operator==(const RangeEntry&, const RangeEntry&) = default;
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/span.h"
 #include "registry/feed.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
@@ -48,7 +49,7 @@ std::string fault_of(const FeedRecord& feed) {
     return "the start and the end of a feed must each have at most " +
            std::to_string(limits::kKeyBytesMax) + " bytes";
   }
-  if (!feed.end.empty() && feed.end <= feed.start) {
+  if (span_of(feed).is_empty()) {
     return "the feed would have no keys: its start must be below its end";
   }
   if (feed.user.empty() || feed.user == auth::kAdminName) return {};

@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "base/lost_keys.h"
+#include "base/span.h"
 #include "base/utf8.h"
 #include "registry/fence.h"
 #include "registry/registry.h"
@@ -28,7 +29,7 @@ bool is_fence_note(std::string_view note) {
 
 bool is_fence_span(const std::string& start, const std::string& end) {
   return start.size() <= limits::kKeyBytesMax && end.size() <= limits::kKeyBytesMax &&
-         (end.empty() || start < end);
+         !Span(start, end).is_empty();
 }
 
 RegistryOutcome fence_taken_over() {
@@ -184,7 +185,7 @@ void FenceTable::close_lost_keys(std::string start, std::string end, uint64_t lo
         (other.end.empty() || start <= other.end) && (end.empty() || other.start <= end);
     if (!other.is_loss() || !touches) return false;
     start = std::min(start, other.start);
-    end = end.empty() || other.end.empty() ? std::string() : std::max(end, other.end);
+    if (ends_before(end, other.end)) end = other.end;
     lost_ms = std::min(lost_ms, other.created_ms);
     return true;
   });
@@ -197,7 +198,7 @@ void FenceTable::open_lost_keys(const std::string& start, const std::string& end
     if (!fence.is_loss() || !fence.overlaps(start, end)) continue;
     if (saved_ms != 0 && fence.created_ms <= saved_ms) continue;
     const bool has_left = fence.start < start;
-    const bool has_right = !end.empty() && (fence.end.empty() || end < fence.end);
+    const bool has_right = ends_before(end, fence.end);
     if (has_left && has_right && loss_count() == kLossFencesMax) continue;
     std::erase(fences, fence);
     if (has_left) add_loss_fence(*this, fence.start, start, fence.created_ms);

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "base/span.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -110,7 +111,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
       !reserved) {
     return stale("no such split was expected");
   }
-  if (c.key <= found->range->start || (!found->range->end.empty() && c.key >= found->range->end)) {
+  if (c.key <= found->range->start || !span_of(*found->range).ends_after(c.key)) {
     return invalid("the range cannot be split at this key");
   }
   GroupRecord parent = *found;

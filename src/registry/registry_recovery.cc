@@ -8,6 +8,7 @@
 #include "base/feature.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
@@ -38,7 +39,7 @@ bool is_gap_without(const RangeMap& ranges, const FillGap& gap) {
   if (next && next->group == gap.lost) {
     next = next->end.empty() ? nullptr : ranges.find_from(next->end);
   }
-  return !next || (!gap.end.empty() && next->start >= gap.end);
+  return !next || !span_of(gap).ends_after(next->start);
 }
 
 /// The ranges with lower versions that begin within `wide`. A range keeps its first key for as long
@@ -48,7 +49,7 @@ std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RegistryView& v
   const bool includes_start = has_feature(view.cluster_version(), Feature::kRecoveryCleanup);
   std::vector<GroupId> swallowed;
   for (const RangeEntry* next = ranges.find_from(wide.start);
-       next && (wide.end.empty() || next->start < wide.end);
+       next && span_of(wide).ends_after(next->start);
        next = next->end.empty() ? nullptr : ranges.find_from(next->end)) {
     const bool is_within =
         next->start > wide.start || (includes_start && next->start == wide.start);
@@ -243,7 +244,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
 RegistryOutcome Registry::run(const FillGap& c) {
   if (view_->empty()) return no_cluster();
   if (c.start.size() > limits::kKeyBytesMax || c.end.size() > limits::kKeyBytesMax ||
-      (!c.end.empty() && c.end <= c.start)) {
+      span_of(c).is_empty()) {
     return invalid("these are not the boundaries of a range");
   }
   const auto range_of = [&](GroupId id) -> const RangeRecord* {

@@ -6,6 +6,7 @@
 #include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
+#include "base/span.h"
 #include "registry/registry.h"
 #include "registry/restore.h"
 #include "registry/rules.h"
@@ -14,7 +15,7 @@ namespace multiraft::registry {
 namespace {
 
 bool is_valid_scope(const RestoreScope& scope) {
-  const auto has_keys = [](const RestoreSpan& s) { return s.end.empty() || s.start < s.end; };
+  const auto has_keys = [](const RestoreSpan& s) { return !span_of(s).is_empty(); };
   return is_id_set(scope.groups) && std::ranges::all_of(scope.spans, has_keys) &&
          encode_fields(scope).size() <= RestoreScope::kEncodedBytesMax;
 }
@@ -120,7 +121,7 @@ bool RestoreRecord::covers(GroupId group, std::string_view start, std::string_vi
 bool RestoreRecord::covers_keys(std::string_view start, std::string_view end) const {
   if (is_full()) return true;
   return std::ranges::any_of(scope.spans, [&](const RestoreSpan& span) {
-    return (span.end.empty() || start < span.end) && (end.empty() || span.start < end);
+    return span_of(span).meets({start, end});
   });
 }
 

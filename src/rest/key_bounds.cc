@@ -6,6 +6,7 @@
 #include "api/text.h"
 #include "base/base64.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/kv_engine.h"
 
 namespace multiraft::rest {
@@ -64,8 +65,7 @@ std::string take_page_token(std::string_view token, KeyBounds& bounds, bool reve
     return std::string(kWrong);
   }
   if (border.empty()) return std::string(kWrong);
-  if (border < bounds.start || (!bounds.end.empty() && border > bounds.end))
-    return std::string(kWrong);
+  if (border < bounds.start || ends_before(bounds.end, border)) return std::string(kWrong);
   (reverse ? bounds.end : bounds.start) = std::move(border);
   return {};
 }

@@ -9,6 +9,7 @@
 #include "api/problem.h"
 #include "backup/stream_format.h"
 #include "base/coverage.h"
+#include "base/span.h"
 #include "http/body_stream.h"
 #include "kv/command.h"
 #include "rest/handlers.h"
@@ -76,9 +77,7 @@ std::string take_backup_snapshot(const Call& call, service::KeptView& view) {
   }
   view.snapshot = id->number;
   const auto range = call.context.service.ranges().get(call.path.group);
-  const bool is_outside =
-      range && (range->start < id->start ||
-                (!id->end.empty() && (range->end.empty() || range->end > id->end)));
+  const bool is_outside = range && !span_of(*id).covers(span_of(*range));
   return is_outside ? "the snapshot does not contain all keys of this range" : "";
 }
 

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/span.h"
+
 namespace multiraft::rest {
 namespace {
 
@@ -22,7 +24,7 @@ kv::Position position_of_view(const keyspace::WatchPosition& revisions,
   auto part = revisions.upper_bound(range.start);
   if (part != revisions.begin()) --part;
   kv::Revision highest;
-  for (; part != revisions.end() && (range.end.empty() || part->first < range.end); ++part) {
+  for (; part != revisions.end() && span_of(range).ends_after(part->first); ++part) {
     highest = std::max(highest, part->second);
   }
   return {LogIndex(highest.value),

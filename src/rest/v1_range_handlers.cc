@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/transaction_body.h"
+#include "base/span.h"
 #include "keyspace/fences.h"
 #include "rest/handlers.h"
 #include "rest/history/requests.h"
@@ -162,7 +163,7 @@ void v1_keys(Call& call) {
     wrong = "give the keys: \"prefix\", or \"start\" and \"end\"";
   }
   // An unset variable in a script would otherwise delete all keys.
-  if (wrong.empty() && range.start.empty() && range.end.empty()) {
+  if (wrong.empty() && span_of(range).is_all()) {
     wrong =
         "an empty \"prefix\" or \"start\" would delete all keys; if you mean that, send start=%00";
   }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/span.h"
 #include "multiraft/types.h"
 
 namespace multiraft::service {
@@ -21,7 +22,7 @@ struct KeyRange {
   /// No operator has set the boundary at `start`. Only RangeDirectory::list() fills this in.
   bool has_automatic_start = false;
 
-  bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
+  bool contains(std::string_view key) const { return span_of(*this).contains(key); }
 };
 
 /// On the thread of its service.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/small_limits.h"
+#include "base/span.h"
 
 namespace multiraft::service {
 
@@ -35,9 +36,7 @@ const KeyRange* RangeHints::find(std::string_view key, env::MonotonicTime now) c
 
 const KeyRange* RangeHints::find_below(std::string_view end, env::MonotonicTime now) const {
   const KeyRange* const range = before(end.empty() ? hints_.end() : hints_.lower_bound(end), now);
-  const bool reaches =
-      range != nullptr && (range->end.empty() || (!end.empty() && end <= range->end));
-  return reaches ? range : nullptr;
+  return range != nullptr && !ends_before(range->end, end) ? range : nullptr;
 }
 
 }  // namespace multiraft::service

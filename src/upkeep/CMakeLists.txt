@@ -1,6 +1,6 @@
 mr_module(upkeep
   PUBLIC change_tap.h expiry_sweeper.h range_load.h range_meter.h range_sizer.h split_border.h split_policy.h
-         leader_balancer.h state_comparer.h range_upkeep.h key_span.h doubted_groups.h
+         leader_balancer.h state_comparer.h range_upkeep.h first_and_last.h doubted_groups.h
          revision_raiser.h request_space.h request_sweeper.h pins/pin_keeper.h
   SOURCES expiry_sweeper.cc range_load.cc range_meter.cc range_sizer.cc split_border.cc
           leader_balancer.cc split_policy.cc state_comparer.cc doubted_groups.cc verdict.cc

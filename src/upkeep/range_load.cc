@@ -8,7 +8,7 @@ namespace multiraft::upkeep {
 
 void RangeLoad::add(Traffic traffic, int64_t duration_ns) {
   std::vector<std::string> keys = std::exchange(traffic.keys, {});
-  std::vector<KeySpan> spans = std::exchange(traffic.spans, {});
+  std::vector<FirstAndLast> spans = std::exchange(traffic.spans, {});
   recent_.push_back({std::move(traffic), duration_ns});
   recent_ns_ += duration_ns;
   while (recent_ns_ - recent_.front().duration_ns >= kAverageNs) {
@@ -23,7 +23,7 @@ void RangeLoad::add(Traffic traffic, int64_t duration_ns) {
   if (busy_ns_ >= kBusyNs) return;  // The samples are complete.
   std::vector<std::string>& period = busy_ns_ < kBusyNs / 2 ? samples_.earlier : samples_.later;
   for (std::string& key : keys) period.push_back(std::move(key));
-  for (KeySpan& span : spans) samples_.transactions.push_back(std::move(span));
+  for (FirstAndLast& span : spans) samples_.transactions.push_back(std::move(span));
   busy_ns_ += duration_ns;
 }
 

@@ -68,7 +68,7 @@ void RangeMeter::see_transaction(GroupId range, const kv::Transaction& transacti
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);
   Entry& entry = shard.ranges[range];
-  std::vector<KeySpan>& spans = entry.traffic.spans;
+  std::vector<FirstAndLast>& spans = entry.traffic.spans;
   if (++entry.spans_seen <= kSampledKeysMax) {
     spans.push_back({std::string(first), std::string(last)});
   } else if (const uint64_t slot = shard.random.below(entry.spans_seen); slot < kSampledKeysMax) {

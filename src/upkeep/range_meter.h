@@ -16,7 +16,7 @@
 #include "kv/change_observer.h"
 #include "kv/command.h"
 #include "multiraft/types.h"
-#include "upkeep/key_span.h"
+#include "upkeep/first_and_last.h"
 
 namespace multiraft::upkeep {
 
@@ -28,7 +28,7 @@ struct Traffic {
   std::vector<std::string> keys = {};  ///< A uniform sample, if sampling is on.
   /// The same of transactions with several keys. It is separate, so that they are seen among any
   /// number of other requests.
-  std::vector<KeySpan> spans = {};
+  std::vector<FirstAndLast> spans = {};
 };
 
 /// One per node. Any thread. A read, or a whole batch of writes, costs one lock that is rarely

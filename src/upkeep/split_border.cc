@@ -32,16 +32,16 @@ bool is_balanced(const std::vector<std::string>& keys, const std::string& border
 }
 
 /// Sorted spans that do not overlap, each beginning where an entity does.
-std::vector<KeySpan> united(std::vector<KeySpan> spans, const EntityLookup& entity_of) {
-  for (KeySpan& span : spans) {
+std::vector<FirstAndLast> united(std::vector<FirstAndLast> spans, const EntityLookup& entity_of) {
+  for (FirstAndLast& span : spans) {
     if (const size_t length = entity_prefix(span.first, entity_of).size()) {
       span.first.resize(length);
     }
   }
   std::sort(spans.begin(), spans.end(),
-            [](const KeySpan& a, const KeySpan& b) { return a.first < b.first; });
-  std::vector<KeySpan> result;
-  for (KeySpan& span : spans) {
+            [](const FirstAndLast& a, const FirstAndLast& b) { return a.first < b.first; });
+  std::vector<FirstAndLast> result;
+  for (FirstAndLast& span : spans) {
     if (result.empty() || result.back().last < span.first) {
       result.push_back(std::move(span));
     } else if (result.back().last < span.last) {
@@ -52,9 +52,9 @@ std::vector<KeySpan> united(std::vector<KeySpan> spans, const EntityLookup& enti
 }
 
 /// The span that a border at `key` would cut; null if there is none.
-const KeySpan* span_cut_at(const std::vector<KeySpan>& spans, const std::string& key) {
-  const auto found = std::partition_point(spans.begin(), spans.end(),
-                                          [&](const KeySpan& span) { return span.last < key; });
+const FirstAndLast* span_cut_at(const std::vector<FirstAndLast>& spans, const std::string& key) {
+  const auto found = std::partition_point(
+      spans.begin(), spans.end(), [&](const FirstAndLast& span) { return span.last < key; });
   return found != spans.end() && found->first < key ? &*found : nullptr;
 }
 
@@ -88,12 +88,12 @@ Result<std::string> border_by_size(const kv::KvReader& reader, const EntityLooku
 }
 
 Result<std::string> border_by_load(KeySamples samples, const EntityLookup& entity_of) {
-  const std::vector<KeySpan> spans = united(std::move(samples.transactions), entity_of);
+  const std::vector<FirstAndLast> spans = united(std::move(samples.transactions), entity_of);
   for (std::vector<std::string>* keys : {&samples.earlier, &samples.later}) {
     if (keys->size() < kSamplesMin) return no_border("too few of its requests were sampled");
     for (std::string& key : *keys) {
       if (const size_t length = entity_prefix(key, entity_of).size()) key.resize(length);
-      if (const KeySpan* span = span_cut_at(spans, key)) key = span->first;
+      if (const FirstAndLast* span = span_cut_at(spans, key)) key = span->first;
     }
     std::sort(keys->begin(), keys->end());
   }

@@ -9,7 +9,7 @@
 
 #include "kv/kv_engine.h"
 #include "multiraft/status.h"
-#include "upkeep/key_span.h"
+#include "upkeep/first_and_last.h"
 
 namespace multiraft::upkeep {
 
@@ -34,7 +34,7 @@ Result<std::string> border_by_size(const kv::KvReader& reader, const EntityLooku
 struct KeySamples {
   std::vector<std::string> earlier;
   std::vector<std::string> later;
-  std::vector<KeySpan> transactions;  ///< Of both periods.
+  std::vector<FirstAndLast> transactions;  ///< Of both periods.
 };
 /// A border with at least a quarter of the requests on each side, in both periods. There is none
 /// if one key has most of the load, or if the load moves through the keys, as in a queue. It

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/range_merge.h"
 
 namespace multiraft::cluster {
@@ -114,7 +115,7 @@ bool is_superseded(const registry::RangeMap& ranges, const kv::RangeDescriptor& 
   if (state.version == 0) return true;  // It has no keys.
   for (const registry::RangeEntry* owner = ranges.find(state.start);
        owner && owner->version > state.version; owner = ranges.find(owner->end)) {
-    if (owner->end.empty() || (!state.end.empty() && owner->end >= state.end)) return true;
+    if (!ends_before(owner->end, state.end)) return true;
   }
   return false;
 }

@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
@@ -53,7 +54,7 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
   }
   // Keys are never taken from another range: only its own leader knows that it has lost them.
   const registry::RangeEntry* next = view.ranges().find_from(truth.start);
-  return view.ranges().size() > 0 && (!next || (!truth.end.empty() && next->start >= truth.end));
+  return view.ranges().size() > 0 && (!next || !span_of(truth).ends_after(next->start));
 }
 
 /// True if the range has keys that it had given away before it was recovered from an older copy.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "cluster/common/roll_call.h"
 
 namespace multiraft::cluster {
@@ -33,8 +34,7 @@ registry::LearnGroups undo_merge(const registry::RegistryView& view, const Repli
   command.groups.push_back(
       {witness.group, {witness.replica}, {}, version, known.start, witness.end});
   if (absorbed && absorbed->version < version) {
-    const bool fits = known.end.empty() || (!absorbed->end.empty() && absorbed->end <= known.end);
-    const std::string& end = fits ? absorbed->end : known.end;
+    const std::string end(min_end(absorbed->end, known.end));
     command.groups.push_back({absorbed->group, {absorbed->replica}, {}, version, witness.end, end});
   }
   if (known.is_locked() && known.merge->left == witness.group) {
@@ -65,7 +65,7 @@ std::vector<MissedMerge> find_missed_merges(const registry::RegistryView& view,
     if (!group || !group->range || group->is_reserved() || group->takeover) continue;
     if (report.version == 0 || !group->member(report.replica)) continue;
     const registry::RangeRecord& known = *group->range;
-    const bool is_short = !report.end.empty() && (known.end.empty() || report.end < known.end);
+    const bool is_short = ends_before(report.end, known.end);
     if (!is_short || newest[report.group] >= known.version) continue;
     const ReplicaReport* absorbed = absorbed_beside(view, reports, report);
     MissedMerge found{report.group, report.replica, known.version,

@@ -7,14 +7,10 @@
 
 #include "base/feature.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 
 namespace multiraft::cluster {
 namespace {
-
-/// True if `a` ends before `b`; an empty one is the end of the keyspace.
-bool ends_before(const std::string& a, const std::string& b) {
-  return !a.empty() && (b.empty() || a < b);
-}
 
 /// What the replicas of one group say together.
 struct Evidence {
@@ -66,18 +62,15 @@ std::vector<Claim> settle(std::vector<Claim> claims, bool drops_same_start,
     bool is_left = true;
     for (const Claim& newer : settled) {
       const KeySpan& taken = newer.keys;
-      const bool is_behind = !taken.end.empty() && taken.end <= claim.keys.start;
-      const bool is_before = !claim.keys.end.empty() && claim.keys.end <= taken.start;
-      if (is_behind || is_before) continue;
-      overlaps.push_back({std::max(claim.keys.start, taken.start),
-                          ends_before(claim.keys.end, taken.end) ? claim.keys.end : taken.end});
+      if (!Span(taken).meets(claim.keys)) continue;
+      overlaps.push_back(Span(taken).intersection(claim.keys).owned());
       if (claim.keys.start < taken.start) {
         claim.keys.end = taken.start;
         break;  // What follows lies behind it.
       }
       const bool is_merged =
           claim.version < newer.version && (drops_same_start || taken.start < claim.keys.start);
-      is_left = !is_merged && !taken.end.empty() && ends_before(taken.end, claim.keys.end);
+      is_left = !is_merged && ends_before(taken.end, claim.keys.end);
       if (!is_left) break;
       claim.keys.start = taken.end;
     }

@@ -4,18 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "base/span.h"
 #include "cluster/recovery/replica_reports.h"
 #include "registry/command.h"
 #include "registry/view.h"
 
 namespace multiraft::cluster {
-
-/// Keys [start, end) of the sharded keyspace; an empty `end` is its end.
-struct KeySpan {
-  std::string start;
-  std::string end;
-  friend bool operator==(const KeySpan&, const KeySpan&) = default;
-};
 
 struct RebuildPlan {
   std::vector<registry::KnownGroup> groups;  ///< To be added or corrected; ids ascend.

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/feature.h"
 #include "base/sorted_ids.h"
+#include "base/span.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -237,7 +238,7 @@ void RecoveryPlanner::add_gap(std::string start, const std::string& end,
   registry::FillGap gap{std::move(start), end};
   if (lost) std::tie(gap.lost, gap.lost_version) = std::tie(lost->group, lost->version);
   const ReplicaReport* source = choose_source(gap);
-  const bool has_all = !source || source->end.empty() || (!end.empty() && end <= source->end);
+  const bool has_all = !source || !ends_before(source->end, end);
   if (!has_all) gap.end = source->end;
   plan_.gaps.push_back(std::move(gap));
   if (!has_all) add_gap(source->end, end, nullptr);

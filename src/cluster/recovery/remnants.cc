@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/feature.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "cluster/common/ask.h"
 #include "kv/command.h"
 #include "kv/refill.h"
@@ -74,7 +75,7 @@ struct Remnants::Refill {
     if (chunk.empty()) return false;
     std::vector<std::pair<std::string, std::string>> rows;
     MR_RETURN_IF_ERROR(decoder->append(chunk, [&](const kv::Record& row) {
-      if (row.space == kv::Space::kData && row.key >= start && (end.empty() || row.key < end)) {
+      if (row.space == kv::Space::kData && Span(start, end).contains(row.key)) {
         rows.emplace_back(row.key, row.stored);
       }
       return Status::ok();

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/span.h"
 #include "base/task.h"
 #include "cluster/common/node_context.h"
 #include "multiraft/types.h"
@@ -28,9 +29,7 @@ struct ReplicaReport {
   /// The replica ends up either at `last_index` or, if the installation fails, where it was before.
   bool is_installing() const { return last_index && !last_term; }
 
-  bool has_key(const std::string& key) const {
-    return version > 0 && start <= key && (end.empty() || key < end);
-  }
+  bool has_key(const std::string& key) const { return version > 0 && span_of(*this).contains(key); }
 
   static constexpr size_t kEncodedBytesMin = 60;
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;

@@ -60,9 +60,9 @@ Error check_txn(const TxnRequest& txn, int operations_max) {
 class WrittenKeys {
  public:
   void add_put(std::string_view key) { puts_.insert(key); }
-  void add_delete(KeySpan span) {
+  void add_delete(RequestedKeys span) {
     if (!span.contains(span.key)) return;
-    if (const KeySpan* before = deleting(span.key)) {
+    if (const RequestedKeys* before = deleting(span.key)) {
       if (!ends_before(*before, span)) return;
       span.key = before->key;
     }
@@ -89,19 +89,20 @@ class WrittenKeys {
 
  private:
   /// For spans that overlap: true if `b` has keys behind all of `a`.
-  static bool ends_before(KeySpan a, KeySpan b) {
+  static bool ends_before(RequestedKeys a, RequestedKeys b) {
     if (a.is_open() || b.is_single()) return false;
     return b.is_open() || a.is_single() || a.range_end < b.range_end;
   }
-  const KeySpan* deleting(std::string_view key) const {
+  const RequestedKeys* deleting(std::string_view key) const {
     const auto behind = deletes_.upper_bound(key);
     if (behind == deletes_.begin()) return nullptr;
-    const KeySpan& span = std::prev(behind)->second;
+    const RequestedKeys& span = std::prev(behind)->second;
     return span.contains(key) ? &span : nullptr;
   }
 
   absl::btree_set<std::string_view> puts_;
-  absl::btree_map<std::string_view, KeySpan> deletes_;  ///< By first key; they do not overlap.
+  absl::btree_map<std::string_view, RequestedKeys>
+      deletes_;  ///< By first key; they do not overlap.
 };
 
 /// Adds what either branch writes. False if a branch may put a key and also write it again.
@@ -112,7 +113,7 @@ bool collect_writes(const TxnRequest& txn, WrittenKeys& all) {
       WrittenKeys own;
       if (operation.has_request_put()) own.add_put(operation.request_put().key());
       if (operation.has_request_delete_range()) {
-        own.add_delete(KeySpan::of(operation.request_delete_range()));
+        own.add_delete(RequestedKeys::of(operation.request_delete_range()));
       }
       if (operation.has_request_txn() && !collect_writes(operation.request_txn(), own))
         return false;

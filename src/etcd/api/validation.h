@@ -21,12 +21,12 @@ inline constexpr int64_t kLeaseSecondsMin = 2;
 inline constexpr int64_t kLeaseSecondsMax = 9'000'000'000;
 
 /// The keys that the fields `key` and `range_end` of a request mean.
-struct KeySpan {
+struct RequestedKeys {
   std::string_view key;
   std::string_view range_end;  ///< Empty: only `key`. One zero byte: all from `key` on.
 
   template <class Request>
-  static KeySpan of(const Request& request) {
+  static RequestedKeys of(const Request& request) {
     return {request.key(), request.range_end()};
   }
   bool is_single() const { return range_end.empty(); }

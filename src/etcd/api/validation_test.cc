@@ -65,7 +65,7 @@ TEST(Validation, RandomDeletions_CollideWithExactlyTheKeysInThem) {
       auto& deletion = *txn.add_success()->mutable_request_delete_range();
       deletion.set_key(key());
       if (random.next() % 3 != 0) deletion.set_range_end(key());
-      collides = collides || KeySpan::of(deletion).contains(put);
+      collides = collides || RequestedKeys::of(deletion).contains(put);
     }
     ASSERT_EQ(validate(txn), collides ? kDuplicateKey : Error()) << txn.ShortDebugString();
   }

@@ -16,7 +16,7 @@ constexpr size_t kRevisionsPerBoundaries = 3;
 
 }  // namespace
 
-std::optional<int64_t> CountMemo::find(etcd_api::KeySpan span, int64_t revision) const {
+std::optional<int64_t> CountMemo::find(etcd_api::RequestedKeys span, int64_t revision) const {
   const MutexLock lock(mutex_);
   const auto found = std::find_if(entries_.begin(), entries_.end(), [&](const Entry& entry) {
     return entry.revision == revision && entry.key == span.key && entry.range_end == span.range_end;
@@ -24,7 +24,7 @@ std::optional<int64_t> CountMemo::find(etcd_api::KeySpan span, int64_t revision)
   return found == entries_.end() ? std::nullopt : std::optional(found->count);
 }
 
-void CountMemo::add(etcd_api::KeySpan span, int64_t revision, int64_t count) {
+void CountMemo::add(etcd_api::RequestedKeys span, int64_t revision, int64_t count) {
   const bool is_long = std::max(span.key.size(), span.range_end.size()) > etcd_api::kKeyBytesMax;
   if (count < kCountKeptMin || is_long || find(span, revision)) return;
   const MutexLock lock(mutex_);

@@ -32,8 +32,8 @@ struct BlockCounts {
 /// For one replica of one store. Any thread: large reads run on a pool.
 class CountMemo {
  public:
-  std::optional<int64_t> find(etcd_api::KeySpan span, int64_t revision) const;
-  void add(etcd_api::KeySpan span, int64_t revision, int64_t count);
+  std::optional<int64_t> find(etcd_api::RequestedKeys span, int64_t revision) const;
+  void add(etcd_api::RequestedKeys span, int64_t revision, int64_t count);
 
   std::vector<std::shared_ptr<const BlockCounts>> blocks() const;
   /// Forgets the oldest blocks if they take too much memory.

@@ -20,7 +20,7 @@ constexpr size_t kBoundaryBytesMax = size_t{32} << 10;
 constexpr int64_t kRememberedStepsMin = 16;
 
 /// Stops counting when the result exceeds `keys_max`.
-int64_t scan_keys(State& state, etcd_api::KeySpan span, int64_t revision, int64_t keys_max) {
+int64_t scan_keys(State& state, etcd_api::RequestedKeys span, int64_t revision, int64_t keys_max) {
   int64_t keys = 0;
   state.count_steps(state.for_each_key(
       span, revision, [&](std::string_view, const Head&) { return ++keys <= keys_max; }));
@@ -39,7 +39,8 @@ void double_block_size(BlockCounts::Boundaries& boundaries) {
   boundaries.block_keys *= 2;
 }
 
-int64_t scan_into_blocks(State& state, etcd_api::KeySpan span, int64_t revision, CountMemo& memo) {
+int64_t scan_into_blocks(State& state, etcd_api::RequestedKeys span, int64_t revision,
+                         CountMemo& memo) {
   BlockCounts::Boundaries boundaries{.block_keys = kBlockKeysMin};
   int64_t keys = 0;
   state.count_steps(state.for_each_key(span, revision, [&](std::string_view key, const Head&) {
@@ -69,7 +70,7 @@ struct Overlap {
 };
 
 /// Chooses the blocks that save the most steps, if any do.
-Overlap best_overlap(const Meta& meta, etcd_api::KeySpan span, int64_t revision,
+Overlap best_overlap(const Meta& meta, etcd_api::RequestedKeys span, int64_t revision,
                      const CountMemo& memo) {
   Overlap best;
   int64_t best_saving = 0;
@@ -122,7 +123,7 @@ std::optional<int64_t> count_overlap(State& state, const Overlap& overlap, int64
   return count;
 }
 
-std::optional<int64_t> count_by_blocks(State& state, etcd_api::KeySpan span, int64_t revision,
+std::optional<int64_t> count_by_blocks(State& state, etcd_api::RequestedKeys span, int64_t revision,
                                        CountMemo& memo) {
   const Overlap overlap = best_overlap(state.meta, span, revision, memo);
   if (!overlap.blocks) return std::nullopt;
@@ -140,7 +141,7 @@ std::optional<int64_t> count_by_blocks(State& state, etcd_api::KeySpan span, int
 
 }  // namespace
 
-int64_t count_keys(State& state, etcd_api::KeySpan span, int64_t revision, CountMemo* memo) {
+int64_t count_keys(State& state, etcd_api::RequestedKeys span, int64_t revision, CountMemo* memo) {
   if (memo == nullptr || span.is_single()) return scan_keys(state, span, revision, INT64_MAX);
   // The keys at a completed revision never change, so a remembered count cannot become stale.
   if (const std::optional<int64_t> known = memo->find(span, revision)) return *known;

@@ -9,6 +9,6 @@
 namespace multiraft::mvcc {
 
 /// `revision` must be readable. `memo` must be null if that revision may still change.
-int64_t count_keys(State& state, etcd_api::KeySpan span, int64_t revision, CountMemo* memo);
+int64_t count_keys(State& state, etcd_api::RequestedKeys span, int64_t revision, CountMemo* memo);
 
 }  // namespace multiraft::mvcc

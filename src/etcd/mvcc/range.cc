@@ -91,7 +91,7 @@ auto sorted_encoder(std::vector<Position> positions, bool keys_only) {
 
 void list_in_key_order(State& state, const RangeRequest& request, int64_t revision,
                        CountMemo* counts, RangeResponse& response) {
-  const auto span = etcd_api::KeySpan::of(request);
+  const auto span = etcd_api::RequestedKeys::of(request);
   const size_t limit = key_limit_of(request);
   const size_t inline_bytes = state.inline_bytes_left();
   std::vector<std::pair<std::string, Head>> matches;
@@ -117,7 +117,7 @@ void list_in_key_order(State& state, const RangeRequest& request, int64_t revisi
   };
   state.count_steps(state.for_each_key(span, revision, take));
   if (response.more()) {
-    const etcd_api::KeySpan rest{next_page, span.range_end};
+    const etcd_api::RequestedKeys rest{next_page, span.range_end};
     const std::optional<int64_t> known = counts ? counts->find(span, revision) : std::nullopt;
     count = known ? *known : count_in_page + count_keys(state, rest, revision, counts);
     // A client that pages through a list asks next for the rest, at the same revision.
@@ -144,7 +144,7 @@ std::vector<Position> sort_range(State& state, const RangeRequest& request, int6
     if (passes_filters(request, head)) sorter.add(head, encoded_bytes_of(request, key, head));
     return true;
   };
-  state.count_steps(state.for_each_key(etcd_api::KeySpan::of(request), revision, take));
+  state.count_steps(state.for_each_key(etcd_api::RequestedKeys::of(request), revision, take));
   response.set_more(sorter.exceeds_limit());
   const auto& entries = sorter.finish();
   if (!state.ok()) return {};
@@ -178,7 +178,7 @@ void run_range(State& state, const RangeRequest& request, int64_t now, CountMemo
   const int64_t revision = request.revision() > 0 ? request.revision() : now;
   MR_ASSERT(revision <= now);
   if (request.count_only()) {
-    response.set_count(count_keys(state, etcd_api::KeySpan::of(request), revision, counts));
+    response.set_count(count_keys(state, etcd_api::RequestedKeys::of(request), revision, counts));
   } else if (request.sort_target() == RangeRequest::KEY &&
              request.sort_order() != RangeRequest::DESCEND) {
     list_in_key_order(state, request, revision, counts, response);

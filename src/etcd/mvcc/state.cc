@@ -95,7 +95,7 @@ std::optional<LeaseRow> State::lease(int64_t id) {
   return row.empty() ? std::nullopt : intact(decode_lease(id, row));
 }
 
-uint64_t State::for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit) {
+uint64_t State::for_each_key(etcd_api::RequestedKeys span, int64_t revision, VisitKey visit) {
   uint64_t rows = 0;
   VersionFinder old_versions(*this, span, revision);
   const auto take = [&](std::string_view key, Head head) {

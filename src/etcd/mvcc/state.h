@@ -82,7 +82,7 @@ class State {
   using VisitKey = absl::FunctionRef<bool(std::string_view key, const Head& head)>;
   /// Visits the keys of the span that exist at this revision, in order, until `visit` says no.
   /// Returns the number of rows looked at, which is the same on all replicas.
-  uint64_t for_each_key(etcd_api::KeySpan span, int64_t revision, VisitKey visit);
+  uint64_t for_each_key(etcd_api::RequestedKeys span, int64_t revision, VisitKey visit);
   /// Visits the keys of the lease in order, beginning at `from`.
   void for_each_key_of(int64_t lease, absl::FunctionRef<bool(std::string_view key)> visit,
                        std::string_view from = {});

@@ -109,7 +109,7 @@ bool Operations::holds(const Compare& compare, const Head& head) {
 bool Operations::holds(const Compare& compare) {
   bool any = false;
   bool all = true;
-  look_at(state_.for_each_key(etcd_api::KeySpan::of(compare), now(),
+  look_at(state_.for_each_key(etcd_api::RequestedKeys::of(compare), now(),
                               [&](std::string_view, const Head& head) {
                                 any = true;
                                 return all = holds(compare, head);
@@ -158,7 +158,7 @@ void Operations::delete_range(const DeleteRangeRequest& request, DeleteRangeResp
   // Rows must not be written during a scan, so the keys are collected first, one piece at a time.
   // The first scan continues to the end of the range, so that a deletion beyond the limits is
   // refused before it has written anything.
-  const auto span = etcd_api::KeySpan::of(request);
+  const auto span = etcd_api::RequestedKeys::of(request);
   const int64_t revision = now();
   Piece piece;
   size_t count = 0;

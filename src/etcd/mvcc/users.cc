@@ -89,7 +89,7 @@ Permission permission_of(State& state, std::string_view item) {
 }
 
 /// Returns false if the role has none for exactly these keys.
-bool remove_permission(State& state, Items& items, etcd_api::KeySpan span) {
+bool remove_permission(State& state, Items& items, etcd_api::RequestedKeys span) {
   return std::erase_if(items, [&](const std::string& item) {
            const Permission permission = permission_of(state, item);
            return permission.key() == span.key && permission.range_end() == span.range_end;
@@ -103,7 +103,7 @@ void grant_permission(Writer& writer, const etcdserverpb::AuthRoleGrantPermissio
     state.refuse(etcd_api::kPermissionNotGiven);
   }
   Items items = items_of(state, kRoles, request.name());
-  remove_permission(state, items, etcd_api::KeySpan::of(permission));
+  remove_permission(state, items, etcd_api::RequestedKeys::of(permission));
   const auto place = std::find_if(items.begin(), items.end(), [&](const std::string& item) {
     return permission_of(state, item).key() > permission.key();
   });
@@ -114,7 +114,7 @@ void grant_permission(Writer& writer, const etcdserverpb::AuthRoleGrantPermissio
 void revoke_permission(Writer& writer,
                        const etcdserverpb::AuthRoleRevokePermissionRequest& request) {
   Items items = items_of(writer.state(), kRoles, request.role());
-  if (!remove_permission(writer.state(), items, etcd_api::KeySpan::of(request))) {
+  if (!remove_permission(writer.state(), items, etcd_api::RequestedKeys::of(request))) {
     writer.state().refuse(etcd_api::kPermissionNotGranted);
   }
   set_entry(writer, kRoles, request.role(), encode_list(items));

@@ -20,7 +20,7 @@ namespace multiraft::mvcc {
 /// multiple of whichever method is cheaper.
 class VersionFinder {
  public:
-  VersionFinder(State& state, etcd_api::KeySpan span, int64_t revision)
+  VersionFinder(State& state, etcd_api::RequestedKeys span, int64_t revision)
       : state_(state), span_(span), revision_(revision), window_(revision) {}
 
   /// `newest` is after the revision. Keys must be of the span, and come in ascending order.
@@ -56,7 +56,7 @@ class VersionFinder {
   void note(const Version& change);
 
   State& state_;
-  const etcd_api::KeySpan span_;
+  const etcd_api::RequestedKeys span_;
   const int64_t revision_;
   Window window_;
 };

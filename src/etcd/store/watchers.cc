@@ -54,7 +54,7 @@ AnswerSize answer_size(const EventPage& page, std::span<const uint32_t> events, 
 }  // namespace
 
 WatchFilter WatchFilter::of(std::string_view key, std::string_view range_end) {
-  const etcd_api::KeySpan span{key, range_end};
+  const etcd_api::RequestedKeys span{key, range_end};
   WatchFilter filter;
   filter.start = key;
   if (span.is_single()) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/field_codec.h"
+#include "base/span.h"
 
 namespace multiraft::service {
 
@@ -41,7 +42,7 @@ void fields(Io& io, T& report) {
   if (report.state == RangeReport::State::kFollows) return io(report.leader);
   io(report.version, report.start, report.end, report.revision, report.voters,
      report.outgoing_voters, report.pinned_at, report.may_release);
-  io.require(report.end.empty() || report.start < report.end);
+  io.require(!span_of(report).is_empty());
 }
 
 }  // namespace multiraft::service

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/span.h"
 #include "keyspace/history/cut_messages.h"
 
 namespace multiraft::keyspace {
@@ -58,7 +59,7 @@ std::vector<service::KeyRange> ranges_of_span(const service::RangeDirectory& dir
     std::vector<service::KeyRange> page = directory.list(from, kRangesListedAtOnce);
     if (page.empty()) return all;
     for (service::KeyRange& range : page) {
-      const bool is_last = range.end.empty() || (!end.empty() && end <= range.end);
+      const bool is_last = !ends_before(range.end, end);
       all.push_back(std::move(range));
       if (is_last) return all;
     }
@@ -85,7 +86,7 @@ std::vector<const service::RangeReport*> leaders_among(const RangeReports& repor
   std::vector<const service::RangeReport*> leaders;
   for (const service::RangeReport* next : all) {
     const service::RangeReport* const last = leaders.empty() ? nullptr : leaders.back();
-    if (last == nullptr || (!last->end.empty() && last->end <= next->start)) {
+    if (last == nullptr || !span_of(*last).ends_after(next->start)) {
       leaders.push_back(next);
     } else if (std::tie(next->version, next->term) > std::tie(last->version, last->term)) {
       leaders.back() = next;

@@ -8,6 +8,7 @@
 
 #include "base/coverage.h"
 #include "base/feature.h"
+#include "base/span.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_restarts.h"
 #include "keyspace/history/feeds.h"
@@ -55,7 +56,7 @@ service::Error lost_feed_error(const FoundFeed& feed) {
 
 service::Refusal check_position(const registry::FeedRecord& feed, const WatchPosition& position) {
   if (!position.empty() && position.begin()->first == feed.start &&
-      (feed.end.empty() || position.rbegin()->first < feed.end)) {
+      span_of(feed).ends_after(position.rbegin()->first)) {
     return std::nullopt;
   }
   return service::Error{StatusCode::kInvalidArgument,

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/feature.h"
+#include "base/span.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/pin_calls.h"
 
@@ -102,7 +103,7 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
     const bool may_divide = has_feature(ranges_.peers.cluster_version(), Feature::kCompactFeeds);
     std::vector<kv::Pin> parts;
     for (auto at = std::prev(position_.upper_bound(range.start));
-         at != position_.end() && (range.end.empty() || at->first < range.end); ++at) {
+         at != position_.end() && span_of(range).ends_after(at->first); ++at) {
       const kv::Revision revision = without_mark(at->second);
       if (!parts.empty() && parts.back().revision == revision) continue;
       if (!parts.empty()) parts.back().end = at->first;

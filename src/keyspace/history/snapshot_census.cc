@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/field_codec.h"
+#include "base/span.h"
 #include "keyspace/history/cut_messages.h"
 
 namespace multiraft::keyspace {
@@ -44,7 +45,7 @@ class CensusTally {
  private:
   static void widen(kv::Pin& whole, const kv::Pin& part) {
     if (part.start < whole.start) whole.start = part.start;
-    if (!whole.end.empty() && (part.end.empty() || whole.end < part.end)) whole.end = part.end;
+    if (ends_before(whole.end, part.end)) whole.end = part.end;
     whole.expires_at = std::min(whole.expires_at, part.expires_at);
   }
 

@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/span.h"
 #include "keyspace/history/snapshots.h"
 
 namespace multiraft::keyspace {
@@ -44,7 +45,7 @@ std::optional<SnapshotId> parse_snapshot_id(std::string_view text) {
   id.start = in.bytes(start_bytes);
   id.end = id.start.substr(0, shared).append(in.bytes(in.remaining()));
   const bool has_span = std::max(id.start.size(), id.end.size()) <= limits::kKeyBytesMax + 1 &&
-                        (id.end.empty() || id.start < id.end);
+                        !span_of(id).is_empty();
   if (in.failed() || id.number == 0 || !has_span || snapshot_id_text(id) != text)
     return std::nullopt;
   return id;

@@ -7,6 +7,7 @@
 
 #include "auth/user_table.h"
 #include "base/feature.h"
+#include "base/span.h"
 #include "base/upgrade_advice.h"
 #include "keyspace/history/snapshot_census.h"
 #include "keyspace/history/snapshots.h"
@@ -58,7 +59,7 @@ class SnapshotFinder : public std::enable_shared_from_this<SnapshotFinder> {
       // The id names the owner for a renewal or a release, so it must be the right one.
       if (part.owner != id_.owner) return done_({{service::snapshot_expired()}});
       snapshot.position[next] = part.revision;
-      if (part.end.empty() || (!id_.end.empty() && id_.end <= part.end)) {
+      if (!ends_before(part.end, id_.end)) {
         describe(part, snapshot);
         return done_({{std::move(snapshot)}});
       }

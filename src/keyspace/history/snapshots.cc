@@ -8,6 +8,7 @@
 #include "auth/user_table.h"
 #include "base/feature.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/span_walk.h"
@@ -201,7 +202,7 @@ void Snapshots::create(const Caller& caller, std::string start, std::string end,
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   if (auto refused = pins_upgrade_error(ranges_.peers)) return done({{*refused}});
   if (auto refused = check_ttl(ttl_seconds)) return done({{*refused}});
-  if ((!end.empty() && end <= start) ||
+  if (Span(start, end).is_empty() ||
       std::max(start.size(), end.size()) > limits::kKeyBytesMax + 1) {
     return done(
         {{service::Error{StatusCode::kInvalidArgument,
@@ -271,8 +272,7 @@ bool Snapshots::marks_page_tokens() const {
 
 void Snapshots::scan(const Caller& caller, const SnapshotId& id, service::ScanQuery query,
                      Router::Done<service::ScanAnswer> done) {
-  const bool is_inside =
-      id.start <= query.start && (id.end.empty() || (!query.end.empty() && query.end <= id.end));
+  const bool is_inside = span_of(id).covers(span_of(query));
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
   if (auto refused = check_read(ranges_.peers, caller, id, keys, is_inside)) {
     return done({{*refused}});

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/span.h"
+
 namespace multiraft::keyspace {
 namespace {
 
@@ -10,7 +12,7 @@ std::string range_end_of(const service::RangeDirectory& ranges, const Borders& b
                          std::string_view key) {
   std::string end = ranges.find(key).value_or(service::KeyRange()).end;
   const auto border = borders.upper_bound(key);
-  return border != borders.end() && (end.empty() || *border < end) ? *border : end;
+  return border != borders.end() && ends_before(*border, end) ? *border : end;
 }
 
 }  // namespace
@@ -27,13 +29,13 @@ Division divide_claims(const service::RangeDirectory& ranges, const Borders& bor
     std::string to = claim.behind();
     if (end < to) to = end;
     while (from < to && counted_ranges <= kCountedRangesMax) {
-      if (pieces.empty() || (!range_end.empty() && from >= range_end)) {
+      if (pieces.empty() || !Span({}, range_end).ends_after(from)) {
         pieces.push_back({from, {}});
         range_end = range_end_of(ranges, borders, from);
         is_counted = false;
       }
       if (claim.is_span() && !std::exchange(is_counted, true)) ++counted_ranges;
-      from = pieces.back().end = range_end.empty() ? to : std::min(to, range_end);
+      from = pieces.back().end = min_end(to, range_end);
     }
   }
   return {std::move(pieces), counted_ranges > kCountedRangesMax};

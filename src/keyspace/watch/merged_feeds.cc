@@ -6,6 +6,7 @@
 #include "base/coverage.h"
 #include "base/feature.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/merged_watch.h"
@@ -29,8 +30,7 @@ std::vector<uint64_t> MergedWatch::readable_feeds(PartAt at) const {
   const std::string& end = at->second.end;
   const auto feeds = hub_->service.administration().known_feeds();
   for (const registry::FeedRecord& feed : *feeds) {
-    const bool overlaps =
-        (end.empty() || feed.start < end) && (feed.end.empty() || at->first < feed.end);
+    const bool overlaps = span_of(feed).meets({at->first, end});
     if (overlaps && !authorize_for_feed(user_, feed, auth::Role::kAdmin))
       numbers.push_back(feed.number);
   }

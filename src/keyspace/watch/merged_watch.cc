@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/span.h"
 #include "keyspace/range_caller.h"
 #include "service/authorization.h"
 
@@ -196,7 +197,7 @@ void MergedWatch::look_up(PartAt at) {
     const std::optional<service::KeyRange> range = hub_->service.ranges().find(at->first);
     if (!range) return pause(at);
     PartAt rest = parts_.end();
-    if (!range->end.empty() && (part.end.empty() || range->end < part.end)) {
+    if (ends_before(range->end, part.end)) {
       // Both halves of a split continue the revisions of the original range, so the position of the
       // part is valid for both.
       rest = add_part(range->end, part.end, part.marked_position(), part.was_open);

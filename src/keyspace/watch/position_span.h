@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/span.h"
 #include "keyspace/watch/watches.h"
 
 namespace multiraft::keyspace {
@@ -21,7 +22,7 @@ inline RevisionRange revisions_within(const WatchPosition& position, const std::
   auto at = position.upper_bound(start);
   MR_ASSERT_MSG(at != position.begin(), "the position begins after the keys");
   RevisionRange revisions{std::prev(at)->second, std::prev(at)->second};
-  for (; at != position.end() && (end.empty() || at->first < end); ++at) {
+  for (; at != position.end() && Span(start, end).ends_after(at->first); ++at) {
     revisions.lowest = std::min(revisions.lowest, at->second);
     revisions.highest = std::max(revisions.highest, at->second);
   }

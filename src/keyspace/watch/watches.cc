@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/lifetime.h"
+#include "base/span.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/local_parts.h"
 #include "keyspace/watch/merged_watch.h"
@@ -66,7 +67,7 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   }
   if (spec.checkpoint_ns != 0) {
     if (auto refused = pins_upgrade_error(hub_->peers)) return done({{*refused}});
-    if (spec.group || hub_->cuts == nullptr || (!spec.end.empty() && spec.end <= spec.start)) {
+    if (spec.group || hub_->cuts == nullptr || span_of(spec).is_empty()) {
       return done({{service::Error{StatusCode::kInvalidArgument,
                                    "checkpoints need a span of the sharded keyspace whose start is "
                                    "below its end"}}});

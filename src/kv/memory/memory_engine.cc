@@ -10,6 +10,7 @@
 #include "admission/meter.h"
 #include "base/assert.h"
 #include "base/mutex.h"
+#include "base/span.h"
 #include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
@@ -72,8 +73,8 @@ class MemoryRows final : public RowStore {
   Status erase_range(std::string_view start, std::string_view end, Revision at) override {
     CowMap& map = rows_.of(Space::kData);
     std::vector<SharedBytes> keys;
-    for (auto it = map.lower_bound(start); !it.at_end() && (end.empty() || it->key.view() < end);
-         it.advance()) {
+    for (auto it = map.lower_bound(start);
+         !it.at_end() && Span(start, end).ends_after(it->key.view()); it.advance()) {
       keys.push_back(it->key);
     }
     size_t key_bytes = 0;

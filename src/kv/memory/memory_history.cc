@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/span.h"
 #include "kv/memory/memory_state.h"
 #include "kv/pins/history_view.h"
 #include "kv/row_keys.h"
@@ -29,7 +30,7 @@ class MapCursor final : public RowCursor {
     if (!reverse_) {
       at_ = map_.lower_bound(std::max<std::string_view>(to, begin_));
     } else {
-      if (to.empty() || (!end_.empty() && end_ < to)) to = end_;
+      to = min_end(to, end_);
       at_ = to.empty() ? map_.end() : map_.lower_bound(to);
     }
     settle();
@@ -38,7 +39,7 @@ class MapCursor final : public RowCursor {
  private:
   void settle() {
     is_valid_ = reverse_ ? at_.retreat() && row() >= begin_
-                         : !at_.at_end() && (end_.empty() || row() < end_);
+                         : !at_.at_end() && Span(begin_, end_).ends_after(row());
   }
 
   const CowMap& map_;

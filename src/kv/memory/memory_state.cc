@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/span.h"
 #include "kv/range_split.h"
 #include "kv/row_keys.h"
 #include "kv/scan_page.h"
@@ -141,7 +142,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
   const CowMap::Iterator begin = map.lower_bound(request.start);
   const CowMap::Iterator end = request.end.empty() ? map.end() : map.lower_bound(request.end);
   PageBuilder page(request);
-  if (!request.end.empty() && request.start >= request.end) return page.take(revision());
+  if (span_of(request).is_empty()) return page.take(revision());
   if (request.count_only) {
     ScanPage counted = page.take(revision());
     counted.count = map.count(begin, end);
@@ -158,7 +159,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
     }
   } else {
     for (auto at = begin;
-         !at.at_end() && (request.end.empty() || at->key.view() < request.end) && take(*at);) {
+         !at.at_end() && span_of(request).ends_after(at->key.view()) && take(*at);) {
       at.advance();
     }
   }

@@ -7,11 +7,10 @@
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 
 namespace multiraft::kv {
 namespace {
-
-using MarkedSpan = ChangeMarks::Span;
 
 /// Every commit of the range writes them. A single span may be larger.
 constexpr size_t kMarkedSpanBytesMax = 2 * limits::kKiB;
@@ -19,13 +18,9 @@ constexpr size_t kMarkedSpanFramingBytes = 2 * sizeof(uint16_t) + sizeof(uint64_
 
 int group_of_distance(uint64_t distance) { return static_cast<int>(std::bit_width(distance)) / 2; }
 
-bool ends_before(std::string_view end, std::string_view start) {
-  return !end.empty() && end <= start;
-}
-
 void widen(MarkedSpan& span, const MarkedSpan& other) {
   span.start = std::min(span.start, other.start);
-  if (!span.end.empty() && (other.end.empty() || other.end > span.end)) span.end = other.end;
+  if (ends_before(span.end, other.end)) span.end = other.end;
   span.revision = std::max(span.revision, other.revision);
   span.deletes |= other.deletes;
 }
@@ -70,11 +65,11 @@ void ChangeMarks::add(const LateValues& values) {
   place->through = std::max(place->through, values.through);
 }
 
-void ChangeMarks::note_span(Span span) {
+void ChangeMarks::note_span(MarkedSpan span) {
   note_change(span.revision);
   auto next = std::ranges::find_if(
-      spans_, [&](const Span& other) { return !ends_before(other.end, span.start); });
-  for (; next != spans_.end() && !ends_before(span.end, next->start); next = spans_.erase(next)) {
+      spans_, [&](const MarkedSpan& other) { return span_of(other).ends_after(span.start); });
+  for (; next != spans_.end() && span_of(span).ends_after(next->start); next = spans_.erase(next)) {
     widen(span, *next);
   }
   spans_.insert(next, std::move(span));
@@ -86,7 +81,7 @@ void ChangeMarks::limit_spans() {
   const size_t bytes_max = limit_of("bytes of marked spans", kMarkedSpanBytesMax);
   while (spans_.size() > 1) {
     size_t bytes = 0;
-    for (const Span& span : spans_) {
+    for (const MarkedSpan& span : spans_) {
       bytes += kMarkedSpanFramingBytes + span.start.size() + span.end.size();
     }
     if (bytes <= bytes_max) return;
@@ -111,7 +106,7 @@ void ChangeMarks::release(const Pins& pins) {
   }
   const Revision oldest = oldest_compact_pin(pins, {}, {});
   std::erase_if(late_, [oldest](const LateValues& late) { return late.through <= oldest; });
-  std::erase_if(spans_, [&pins](const Span& span) {
+  std::erase_if(spans_, [&pins](const MarkedSpan& span) {
     return span.revision <= oldest_compact_pin(pins, span.start, span.end);
   });
 }
@@ -119,12 +114,12 @@ void ChangeMarks::release(const Pins& pins) {
 ChangeMarks ChangeMarks::within(std::string_view start, std::string_view end,
                                 const Pins& pins) const {
   ChangeMarks half = *this;
-  std::erase_if(half.spans_, [&](const Span& span) {
-    return ends_before(span.end, start) || ends_before(end, span.start);
+  std::erase_if(half.spans_, [&](const MarkedSpan& span) {
+    return !span_of(span).meets({start, end});
   });
-  for (Span& span : half.spans_) {
+  for (MarkedSpan& span : half.spans_) {
     if (span.start < start) span.start = start;
-    if (!end.empty() && !ends_before(span.end, end)) span.end = end;
+    if (ends_before(end, span.end)) span.end = end;
   }
   half.release(pins);
   return half;
@@ -148,7 +143,7 @@ void ChangeMarks::encode(ByteWriter& out) const {
     out.u64(late.through.value);
   }
   out.u8(static_cast<uint8_t>(spans_.size()));
-  for (const Span& span : spans_) {
+  for (const MarkedSpan& span : spans_) {
     out.u8(span.deletes ? 1 : 0);
     out.u64(span.revision.value);
     for (const std::string* key : {&span.start, &span.end}) {
@@ -170,11 +165,11 @@ bool ChangeMarks::decode(ByteReader& in) {
   }
   for (size_t left = in.u8(); left > 0; --left) {
     const uint8_t deletes = in.u8();
-    Span span{{}, {}, Revision(in.u64()), deletes == 1};
+    MarkedSpan span{{}, {}, Revision(in.u64()), deletes == 1};
     span.start = in.bytes(in.u16());
     span.end = in.bytes(in.u16());
-    const bool is_in_order = !ends_before(span.end, span.start) &&
-                             (spans_.empty() || ends_before(spans_.back().end, span.start));
+    const bool is_in_order = !span_of(span).is_empty() &&
+                             (spans_.empty() || !span_of(spans_.back()).ends_after(span.start));
     if (deletes > 1 || !is_in_order) return false;
     spans_.push_back(std::move(span));
   }

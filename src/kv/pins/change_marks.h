@@ -15,29 +15,29 @@
 
 namespace multiraft::kv {
 
+/// Any key in [start, end) may have changed at `revision`, or before.
+struct MarkedSpan {
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+  Revision revision;
+  bool deletes = false;  ///< Keys may have been removed without tombstones.
+  friend bool operator==(const MarkedSpan&, const MarkedSpan&) = default;
+};
+
 class ChangeMarks {
  public:
-  /// Any key in [start, end) may have changed at `revision`, or before.
-  struct Span {
-    std::string start;
-    std::string end;  ///< Empty: the end of the keyspace.
-    Revision revision;
-    bool deletes = false;  ///< Keys may have been removed without tombstones.
-    friend bool operator==(const Span&, const Span&) = default;
-  };
-
   bool empty() const { return !changed_through_; }
   /// No key of a compact feed has changed after this revision.
   Revision changed_through() const { return changed_through_; }
   /// Sorted, and without overlaps.
-  const std::vector<Span>& spans() const { return spans_; }
+  const std::vector<MarkedSpan>& spans() const { return spans_; }
   /// Outside of spans(), a value that was written after `position` has an ETag above the result.
   Revision etag_floor(Revision position) const;
 
   void note_change(Revision at) { changed_through_ = at; }
   /// A transaction across ranges writes a value with the older revision of its lock.
   void note_late_value(Revision etag, Revision at);
-  void note_span(Span span);
+  void note_span(MarkedSpan span);
   /// Forgets what every compact feed has acknowledged.
   void release(const Pins& pins);
 
@@ -65,7 +65,7 @@ class ChangeMarks {
 
   Revision changed_through_;
   std::vector<LateValues> late_;  ///< Sorted by distance.
-  std::vector<Span> spans_;
+  std::vector<MarkedSpan> spans_;
 };
 
 }  // namespace multiraft::kv

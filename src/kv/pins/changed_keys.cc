@@ -7,6 +7,7 @@
 
 #include "admission/meter.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "kv/applier.h"
 #include "kv/pins/saved_cursor.h"
 #include "kv/read_allowance.h"
@@ -93,9 +94,8 @@ class KeyScanner {
   }
 
   bool is_marked() {
-    const std::vector<ChangeMarks::Span>& spans = range_.marks.spans();
-    while (next_span_ < spans.size() && !spans[next_span_].end.empty() &&
-           spans[next_span_].end <= key_) {
+    const std::vector<MarkedSpan>& spans = range_.marks.spans();
+    while (next_span_ < spans.size() && !span_of(spans[next_span_]).ends_after(key_)) {
       ++next_span_;
     }
     return next_span_ < spans.size() && spans[next_span_].start <= key_ &&
@@ -105,11 +105,11 @@ class KeyScanner {
   /// The page has all keys that exist within them, because they are marked.
   void add_deleted_spans(ChangesPage& page) const {
     const std::string& page_end = page.next ? *page.next : request_.end;
-    for (const ChangeMarks::Span& span : range_.marks.spans()) {
+    for (const MarkedSpan& span : range_.marks.spans()) {
       if (!span.deletes || span.revision <= request_.after) continue;
       DeletedSpan part{std::max(span.start, request_.start), span.end, span.revision};
-      if (!page_end.empty() && (part.end.empty() || page_end < part.end)) part.end = page_end;
-      if (part.end.empty() || part.start < part.end) page.deleted_spans.push_back(std::move(part));
+      if (ends_before(page_end, part.end)) part.end = page_end;
+      if (!span_of(part).is_empty()) page.deleted_spans.push_back(std::move(part));
     }
   }
 

@@ -9,6 +9,7 @@
 #include "base/coverage.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::kv {
@@ -35,7 +36,7 @@ std::span<const Pin> parts_covering(std::span<const Pin> parts, size_t first,
                                     std::string_view end) {
   for (size_t last = first;; ++last) {
     const Pin& part = parts[last];
-    if (part.end.empty() || (!end.empty() && end <= part.end)) {
+    if (!ends_before(part.end, end)) {
       return parts.subspan(first, last + 1 - first);
     }
     if (last + 1 == parts.size()) return {};
@@ -100,7 +101,7 @@ Pins Pins::within(std::string_view start, std::string_view end) const {
     if (!part.overlaps(start, end)) continue;
     Pin& clipped = kept.emplace_back(part);
     if (clipped.start < start) clipped.start = start;
-    if (!end.empty() && (clipped.end.empty() || end < clipped.end)) clipped.end = end;
+    if (ends_before(end, clipped.end)) clipped.end = end;
   }
   return Pins(std::move(kept));
 }
@@ -195,7 +196,7 @@ bool decode_pin(ByteReader& in, Pin& out) {
   }
   // A bound may be the key after the longest one.
   const bool has_bounds = std::max(out.start.size(), out.end.size()) <= limits::kKeyBytesMax + 1 &&
-                          (out.end.empty() || out.start < out.end);
+                          !span_of(out).is_empty();
   return !in.failed() && has_bounds && out.id != 0 && out.kind >= Pin::Kind::kFeed &&
          out.kind <= Pin::Kind::kSnapshot;
 }

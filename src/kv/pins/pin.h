@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/span.h"
 #include "kv/types.h"
 
 namespace multiraft::kv {
@@ -63,9 +64,9 @@ struct Pin {
   bool belongs_with(const Pin& other) const {
     return id == other.id && owner == other.owner && is_feed() == other.is_feed();
   }
-  bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
+  bool contains(std::string_view key) const { return span_of(*this).contains(key); }
   bool overlaps(std::string_view first, std::string_view behind) const {
-    return (behind.empty() || start < behind) && (end.empty() || first < end);
+    return span_of(*this).meets({first, behind});
   }
   friend bool operator==(const Pin&, const Pin&) = default;
 };

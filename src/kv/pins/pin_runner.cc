@@ -6,17 +6,13 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/span.h"
 #include "kv/pins/snapshot_limits.h"
 
 namespace multiraft::kv {
 namespace {
 
 using PinParts = std::vector<Pin>;
-
-bool lies_within(const Pin& part, const Pin& span) {
-  return span.start <= part.start &&
-         (span.end.empty() || (!part.end.empty() && part.end <= span.end));
-}
 
 /// The keys of `wanted` for which `parts` has no part of the same pin, as further parts.
 PinParts gaps_of(const Pin& wanted, const PinParts& parts) {
@@ -25,7 +21,7 @@ PinParts gaps_of(const Pin& wanted, const PinParts& parts) {
   for (const Pin& part : parts) {
     if (!part.belongs_with(wanted) || !part.overlaps(rest.start, rest.end)) continue;
     if (rest.start < part.start) gaps.emplace_back(rest).end = part.start;
-    if (part.end.empty() || !rest.contains(part.end)) return gaps;
+    if (!ends_before(part.end, rest.end)) return gaps;
     rest.start = part.end;
   }
   gaps.push_back(std::move(rest));
@@ -78,7 +74,7 @@ void join_equal_parts(const Pin& feed, PinParts& parts) {
 ResultCode advance_feed_parts(const Pin& to, PinParts& parts) {
   for (Pin& part : parts) {
     // The revision says nothing about keys outside of the span.
-    if (part.belongs_with(to) && lies_within(part, to)) {
+    if (part.belongs_with(to) && span_of(to).covers(span_of(part))) {
       part.revision = std::max(part.revision, to.revision);
     }
   }
@@ -124,7 +120,7 @@ ResultCode fix_snapshot(const Pin& at, PinParts& parts) {
   const auto objects = [&](const Pin& part) {
     if (!is_concerned(part)) return false;
     if (part.kind == Pin::Kind::kSnapshot) return part.revision != at.revision;
-    return part.revision > at.revision || !lies_within(part, at);
+    return part.revision > at.revision || !span_of(at).covers(span_of(part));
   };
   if (!gaps_of(at, parts).empty() || std::ranges::any_of(parts, objects)) return ResultCode::kEnded;
   for (Pin& part : parts) {

@@ -67,11 +67,11 @@ Status SavingRows::track_deletion(std::string_view start, std::string_view end) 
   std::vector<std::string> keys;
   size_t bytes = 0;
   const auto is_small = [&] { return keys.size() <= keys_max && bytes <= kTombstoneBytesMax; };
-  MR_RETURN_IF_ERROR(rows_.walk(start, end.empty() ? keyspace_end() : end,
-                                [&](std::string_view key, size_t stored_bytes) {
-                                  bytes += keys.emplace_back(key).size() + stored_bytes;
-                                  return is_small();
-                                }));
+  MR_RETURN_IF_ERROR(
+      rows_.walk(start, closed_end(end), [&](std::string_view key, size_t stored_bytes) {
+        bytes += keys.emplace_back(key).size() + stored_bytes;
+        return is_small();
+      }));
   if (!is_small()) {
     MR_COVERAGE("kv: a deleted span leaves one tombstone");
     mark_span(start, end, /*deletes=*/true);

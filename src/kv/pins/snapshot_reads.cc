@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "base/span.h"
 #include "kv/applier.h"
 #include "kv/pins/saved_cursor.h"
 #include "kv/read_allowance.h"
@@ -20,8 +21,7 @@ class PartScanner {
         revision_(part.revision),
         has_later_rows_(view.descriptor().saved_through > part.revision),
         start_(std::max<std::string_view>(request.start, part.start)),
-        end_(request.end.empty() || (!part.end.empty() && part.end < request.end) ? part.end
-                                                                                  : request.end),
+        end_(min_end(request.end, part.end)),
         current_(view.rows(Space::kData, start_, end_, request.reverse)),
         saved_(view, start_, end_, request.reverse) {
     if (request.reverse) probe_.emplace(view, start_, end_);
@@ -125,7 +125,7 @@ Result<ScanPage> scan_at_snapshot(HistoryView& view, GroupId group, const ScanRe
   const RangeDescriptor& range = view.descriptor();
   if (!range.owns(request.start, request.end)) return not_owned_status(group);
   PageBuilder builder(request);
-  if (!request.end.empty() && request.start >= request.end) return builder.take(view.revision());
+  if (span_of(request).is_empty()) return builder.take(view.revision());
   const std::span<const Pin> parts =
       range.pins.covering(Pin::Kind::kSnapshot, request.snapshot, request.start, request.end);
   if (parts.empty()) return pin_missing();

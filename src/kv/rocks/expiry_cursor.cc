@@ -70,8 +70,8 @@ class ExpiryCursor final : public RecordCursor {
     uint64_t data_bytes = 0;
     uint64_t index_bytes = 0;
     for (const StatePosition& extent : extents_of(state_)) {
-      data_bytes += table_bytes(db_, span_of(extent, Space::kData));
-      index_bytes += table_bytes(db_, span_of(extent, Space::kExpiry));
+      data_bytes += table_bytes(db_, db_span_of(extent, Space::kData));
+      index_bytes += table_bytes(db_, db_span_of(extent, Space::kExpiry));
     }
     if (left_ / sorted_.size() * data_bytes < index_bytes) return;
     MR_COVERAGE("kv: a snapshot takes its expiry rows from the index");

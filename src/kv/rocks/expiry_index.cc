@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/span.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_get.h"
 
@@ -269,7 +270,7 @@ Result<uint64_t> ExpiryIndex::search(const Search& search, size_t rows_max, Rows
     for (; it.Valid(); it.Next()) {
       const Result<ExpiryRow> row = decode_index_key(to_view(it.key()));
       if (!row) return row.status();
-      if (row->key < search.start || (!search.end.empty() && row->key >= search.end)) continue;
+      if (!span_of(search).contains(row->key)) continue;
       if (!first) first = {row->at.value, std::string(row->key)};
       ended = row->at.value > search.now;
       if (!ended) rows.push_back(it.key().ToString());
@@ -358,7 +359,7 @@ bool ExpiryIndex::scrub(const std::atomic<bool>& cancelled) {
 }
 
 Status ExpiryIndex::scrub_tablet(TabletId id, Scrub& scrub) {
-  const KeySpan all{index_key(id, 0), index_key(id, kNever)};
+  const DbSpan all{index_key(id, 0), index_key(id, kNever)};
   const uint64_t bytes = table_bytes(db_, all);
   const uint64_t samples = std::clamp<uint64_t>(bytes / (16 * limits::kKiB), 1, kSamplesPerTablet);
   IndexReader reader(db_);

@@ -58,7 +58,7 @@ GarbageCollector::GarbageCollector(RocksEngine& engine, CompactionRoom& room)
       survey_(engine.db(), engine.rocks_options().target_file_size_base),
       credit_bytes_(property_of(engine.db(), rocksdb::DB::Properties::kLiveSstFilesSize)) {}
 
-void GarbageCollector::stepped_over(KeySpan span, uint64_t rows) {
+void GarbageCollector::stepped_over(DbSpan span, uint64_t rows) {
   const MutexLock lock(mutex_);
   for (Obstacle& known : obstacles_) {
     if (known.span.begin > span.end || span.begin > known.span.end) continue;
@@ -203,7 +203,7 @@ bool GarbageCollector::has_room(uint64_t output_bytes) const {
   return output_bytes <= free_bytes / 2;
 }
 
-bool GarbageCollector::compact(const KeySpan& span, std::atomic<bool>& cancelled) {
+bool GarbageCollector::compact(const DbSpan& span, std::atomic<bool>& cancelled) {
   if (!engine_.can_flush()) return false;  // A manual compaction begins with a flush.
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;

@@ -31,13 +31,13 @@ class GarbageCollector {
   /// Rows of this size were deleted, and the deletion is committed. Never blocks.
   void deleted(uint64_t bytes) { deleted_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
   /// A read has stepped over this many deleted rows in the span. Never waits for the disk.
-  void stepped_over(KeySpan span, uint64_t rows);
+  void stepped_over(DbSpan span, uint64_t rows);
   /// See KvEngine::reclaim().
   void collect(bool urgent, std::atomic<bool>& cancelled);
 
  private:
   struct Obstacle {
-    KeySpan span;
+    DbSpan span;
     uint64_t rows_stepped = 0;
   };
 
@@ -47,7 +47,7 @@ class GarbageCollector {
   bool compact_best(bool urgent, std::atomic<bool>& cancelled) MR_REQUIRES(collecting_);
   void clear_obstacle(std::atomic<bool>& cancelled) MR_REQUIRES(collecting_);
   bool has_room(uint64_t output_bytes) const;
-  bool compact(const KeySpan& span, std::atomic<bool>& cancelled);
+  bool compact(const DbSpan& span, std::atomic<bool>& cancelled);
 
   RocksEngine& engine_;
   CompactionRoom& room_;

@@ -17,7 +17,7 @@ constexpr uint64_t kLiveRowsMax = 1'024;
 constexpr uint64_t kLiveBytesMax = 256 * limits::kKiB;
 constexpr uint64_t kRowsSkippedMax = 2'048;
 
-bool overlaps(const rocksdb::LiveFileMetaData& file, const KeySpan& span) {
+bool overlaps(const rocksdb::LiveFileMetaData& file, const DbSpan& span) {
   return file.smallestkey <= span.end && file.largestkey >= span.begin;
 }
 
@@ -29,7 +29,7 @@ void add_garbage(const Garbage& more, Garbage& sum) {
 }
 
 /// If few rows are left in the span, returns their size and moves its end up to the next row.
-std::optional<uint64_t> live_bytes(rocksdb::DB& db, uint64_t rows_max, KeySpan& span) {
+std::optional<uint64_t> live_bytes(rocksdb::DB& db, uint64_t rows_max, DbSpan& span) {
   rocksdb::ReadOptions options;
   options.fill_cache = false;
   options.max_skippable_internal_keys = kRowsSkippedMax;
@@ -178,13 +178,13 @@ std::vector<Garbage> GarbageSurvey::find(uint64_t now, uint64_t delay) {
 }
 
 // On each level the files with keys of the span are merged with all that they overlap on the next.
-uint64_t GarbageSurvey::input_bytes(const KeySpan& span, bool flushes) const {
-  const KeySpan everything{{}, std::string(kTabletPrefixBytes, '\xff')};
+uint64_t GarbageSurvey::input_bytes(const DbSpan& span, bool flushes) const {
+  const DbSpan everything{{}, std::string(kTabletPrefixBytes, '\xff')};
   uint64_t bytes = 0;
-  KeySpan above = flushes ? everything : span;
+  DbSpan above = flushes ? everything : span;
   for (size_t i = 0; i < files_.size();) {
     const int level = files_[i].level;
-    KeySpan here = level == 0 ? above : span;
+    DbSpan here = level == 0 ? above : span;
     for (; i < files_.size() && files_[i].level == level; ++i) {
       const File& file = files_[i];
       if (overlaps(file, above)) bytes += file.size;

@@ -19,7 +19,7 @@ inline constexpr uint64_t kTombstoneBytes = 32;
 
 /// Deleted rows and their tombstones, in one span of keys.
 struct Garbage {
-  KeySpan span;
+  DbSpan span;
   uint64_t bytes = 0;
   uint64_t range_bytes = 0;  ///< The part of them that range tombstones hide.
   uint64_t deletions = 0;    ///< Tombstones of single keys.
@@ -37,7 +37,7 @@ class GarbageSurvey {
   /// Forgotten requests count only in files that a call has seen at least `delay` before `now`.
   std::vector<Garbage> find(uint64_t now, uint64_t delay);
   /// The size of the files that a compaction of the span reads. `flushes`: it begins with a flush.
-  uint64_t input_bytes(const KeySpan& span, bool flushes = false) const;
+  uint64_t input_bytes(const DbSpan& span, bool flushes = false) const;
   /// Files with many tombstones that were written without saying where these are.
   std::vector<rocksdb::LiveFileMetaData> undescribed() const;
 

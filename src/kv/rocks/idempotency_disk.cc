@@ -92,7 +92,7 @@ Result<BuiltIndex> build_and_write_index(RocksState& state, IndexKeys& keys,
   rocksdb::WriteBatch batch;
   Status status;
   if (may_have_index(state.engine.db(), keys)) {
-    const KeySpan former = keys.span();
+    const DbSpan former = keys.span();
     status = from_rocks(batch.DeleteRange(former.begin, former.end), "buffer an index");
   }
   const std::string head(keys.head());

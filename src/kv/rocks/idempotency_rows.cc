@@ -86,7 +86,7 @@ IndexKeys::IndexKeys(TabletId tablet, GroupId group)
   append_big_endian(group.value, key_);
 }
 
-KeySpan IndexKeys::span() const {
+DbSpan IndexKeys::span() const {
   const std::string prefix = key_.substr(0, kIndexPrefixBytes);
   return {prefix, prefix + '\xff'};
 }

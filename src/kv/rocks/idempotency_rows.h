@@ -37,7 +37,7 @@ class IndexKeys {
   IndexKeys(TabletId tablet, GroupId group);
 
   TabletId tablet() const { return tablet_of(key_); }
-  KeySpan span() const;
+  DbSpan span() const;
   std::string_view head() { return begin(0); }
   std::string_view confirmation() { return begin(1); }
   std::string_view large(uint64_t number);

@@ -14,7 +14,7 @@ namespace {
 /// Visits the database's keys. Returns false if `visit` has ended the walk. Without an allowance,
 /// nothing else can end it.
 Result<bool> walk_committed(const RocksState& state, rocksdb::ReadOptions options,
-                            const KeySpan& span, ReadAllowance* allowance, VisitRow visit) {
+                            const DbSpan& span, ReadAllowance* allowance, VisitRow visit) {
   if (span.begin >= span.end) return true;
   const rocksdb::Slice upper_bound = to_slice(span.end);
   options.iterate_upper_bound = &upper_bound;
@@ -92,7 +92,7 @@ Status list_counted(const RocksState& state, LogIndex at, ReadTier tier,
 
 Status RocksRows::walk(std::string_view start, std::string_view end, VisitRow visit) {
   for (const StatePosition& extent : extents_of(layout_)) {
-    const KeySpan span = data_span(extent, start, end);
+    const DbSpan span = data_span(extent, start, end);
     if (span.begin >= span.end) continue;
     const Result<bool> continues = walk_span(span, visit);
     if (!continues) return continues.status();
@@ -103,7 +103,7 @@ Status RocksRows::walk(std::string_view start, std::string_view end, VisitRow vi
 
 // Replicas commit their batches at different entries. They must still visit the same rows in the
 // same order, because the sizes decide whether the transaction is too large.
-Result<bool> RocksRows::walk_span(const KeySpan& span, VisitRow visit) {
+Result<bool> RocksRows::walk_span(const DbSpan& span, VisitRow visit) {
   const auto pending_row = [&](std::string_view key) -> std::optional<std::string_view> {
     if (batch_.rows.empty()) return std::nullopt;
     return batch_.rows.find(key.substr(0, kTabletPrefixBytes), key.substr(kTabletPrefixBytes));
@@ -126,7 +126,7 @@ Result<bool> RocksRows::walk_span(const KeySpan& span, VisitRow visit) {
     return visit_written_before(key) &&
            (pending_row(key) || visit(key.substr(kTabletPrefixBytes), bytes));
   };
-  KeySpan rest = span;
+  DbSpan rest = span;
   const auto list = std::ranges::find_if(listed_, [&](const ListedSpan& other) {
     return other.span.begin == span.begin && other.span.end == span.end &&
            other.sizes.size() == other.keys.size();

@@ -58,7 +58,7 @@ rocksdb::Options make_rocks_options(const RocksOptions& options,
 
 /// The first committed keys of a span that is to be deleted.
 struct ListedSpan {
-  KeySpan span;
+  DbSpan span;
   std::vector<std::string> keys{};
   uint64_t bytes = 0;     ///< Of their rows.
   bool complete = false;  ///< There are no more.
@@ -370,20 +370,20 @@ Result<TxnRows> read_txn_rows(RocksEngine& engine, const StatePosition& state);
 /// The contents of the row birth_key().
 std::string encode_birth(const StateMachineEngine::Birth& birth);
 /// The key ranges to delete with a state of one extent. `shared`: others use the tablet as well.
-std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared);
+std::vector<DbSpan> erasable_spans(const StatePosition& extent, bool shared);
 /// The rows of states that are removed or replaced.
 class Erasure {
  public:
   explicit Erasure(RocksEngine& engine) : engine_(engine) {}
   void add(GroupId group, const StatePosition& state);
   /// To be covered by range tombstones.
-  const std::vector<KeySpan>& spans() const { return spans_; }
+  const std::vector<DbSpan>& spans() const { return spans_; }
   /// Call this once they are written.
   void leave_tablets();
 
  private:
   RocksEngine& engine_;
-  std::vector<KeySpan> spans_;
+  std::vector<DbSpan> spans_;
   std::vector<StatePosition> sharing_;  ///< Extents in tablets that others use as well.
   std::vector<TabletId> emptied_;
 };

@@ -14,7 +14,7 @@ std::string_view row_key(const rocksdb::Iterator& it) {
 
 }  // namespace
 
-uint64_t table_bytes(rocksdb::DB& db, const KeySpan& span) {
+uint64_t table_bytes(rocksdb::DB& db, const DbSpan& span) {
   if (span.begin >= span.end) return 0;
   const rocksdb::Range range(span.begin, span.end);
   uint64_t bytes = 0;
@@ -61,8 +61,8 @@ bool append_extents(const StatePosition& right, StatePosition& left) {
   return joins;
 }
 
-KeySpan data_span(const StatePosition& extent, std::string_view start, std::string_view end) {
-  KeySpan span = span_of(extent, Space::kData);
+DbSpan data_span(const StatePosition& extent, std::string_view start, std::string_view end) {
+  DbSpan span = db_span_of(extent, Space::kData);
   const TabletPrefix prefix(extent.tablet, Space::kData);
   span.begin = std::max(span.begin, prefix.with(start));
   if (!end.empty()) span.end = std::min(span.end, prefix.with(end));
@@ -73,7 +73,7 @@ RowWalker::RowWalker(rocksdb::DB& db, rocksdb::ReadOptions options, const StateP
                      Space space, std::string_view from)
     : space_(space) {
   for (StatePosition& extent : extents_of(state)) {
-    KeySpan span = span_of(extent, space);
+    DbSpan span = db_span_of(extent, space);
     span.begin = std::max(span.begin, TabletPrefix(extent.tablet, space).with(from));
     if (span.begin >= span.end) continue;
     Source& source = sources_.emplace_back();

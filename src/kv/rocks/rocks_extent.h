@@ -27,14 +27,14 @@
 namespace multiraft::kv {
 
 /// Keys of the database from `begin` on, before `end`.
-struct KeySpan {
+struct DbSpan {
   std::string begin;
   std::string end;
 };
 
 /// The size of the span's rows in table files, deleted ones included; precise to a block. May read
 /// the disk; 0 if that fails.
-uint64_t table_bytes(rocksdb::DB& db, const KeySpan& span);
+uint64_t table_bytes(rocksdb::DB& db, const DbSpan& span);
 
 /// One state for each extent, as if it were a range of its own. None if the range was absorbed.
 std::vector<StatePosition> extents_of(const StatePosition& state);
@@ -48,10 +48,10 @@ bool append_extents(const StatePosition& right, StatePosition& left);
 
 /// The span with the rows of this space, for a state with one extent. For Space::kExpiry it also
 /// contains rows of other ranges in the tablet; see owns_row().
-inline KeySpan span_of(const StatePosition& state, Space space) {
+inline DbSpan db_span_of(const StatePosition& state, Space space) {
   const TabletPrefix begin(state.tablet, space);
   const TabletPrefix end(state.tablet, static_cast<uint8_t>(static_cast<uint8_t>(space) + 1));
-  KeySpan span{std::string(begin.view()), std::string(end.view())};
+  DbSpan span{std::string(begin.view()), std::string(end.view())};
   const RangeDescriptor& descriptor = state.position.descriptor;
   if (descriptor.kind != RangeDescriptor::Kind::kRange || space == Space::kExpiry) return span;
   const auto bound = [space](std::string_view key) {
@@ -71,7 +71,7 @@ inline bool owns_row(const RangeDescriptor& descriptor, Space space, std::string
 }
 
 /// The span with the keys of [start, end) that a state with one extent has; perhaps empty.
-KeySpan data_span(const StatePosition& extent, std::string_view start, std::string_view end);
+DbSpan data_span(const StatePosition& extent, std::string_view start, std::string_view end);
 
 /// Walks over the rows of one space of a group, in the order of their keys, through all extents.
 class RowWalker {

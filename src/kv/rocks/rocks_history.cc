@@ -21,7 +21,7 @@ class ExtentsCursor final : public RowCursor {
  public:
   /// `spans` are in the direction of the cursor.
   ExtentsCursor(const RocksState& state, const rocksdb::ReadOptions& options,
-                std::vector<KeySpan> spans, bool reverse)
+                std::vector<DbSpan> spans, bool reverse)
       : state_(state), options_(options), spans_(std::move(spans)), reverse_(reverse) {
     options_.iterate_lower_bound = &lower_bound_;
     options_.iterate_upper_bound = &upper_bound_;
@@ -56,7 +56,7 @@ class ExtentsCursor final : public RowCursor {
   void seek_from(size_t first, std::string_view row) {
     is_valid_ = false;
     for (size_t i = first; i < spans_.size(); ++i) {
-      const KeySpan& span = spans_[i];
+      const DbSpan& span = spans_[i];
       const std::string target = span.begin.substr(0, kTabletPrefixBytes).append(row);
       if (!row.empty() && (reverse_ ? target <= span.begin : target >= span.end)) continue;
       if (!it_ || at_ != i) {
@@ -80,7 +80,7 @@ class ExtentsCursor final : public RowCursor {
 
   const RocksState& state_;
   rocksdb::ReadOptions options_;
-  const std::vector<KeySpan> spans_;
+  const std::vector<DbSpan> spans_;
   const bool reverse_;
   size_t at_ = 0;
   rocksdb::Slice lower_bound_;
@@ -90,8 +90,8 @@ class ExtentsCursor final : public RowCursor {
   Status status_;
 };
 
-KeySpan history_span(const StatePosition& extent, std::string_view start, std::string_view end) {
-  KeySpan span = span_of(extent, Space::kHistory);
+DbSpan history_span(const StatePosition& extent, std::string_view start, std::string_view end) {
+  DbSpan span = db_span_of(extent, Space::kHistory);
   const TabletPrefix prefix(extent.tablet, Space::kHistory);
   span.begin = std::max(span.begin, prefix.with(idempotency_bound(start)));
   if (!end.empty()) span.end = std::min(span.end, prefix.with(idempotency_bound(end)));
@@ -111,9 +111,9 @@ class RocksHistoryView final : public HistoryView {
   }
   std::unique_ptr<RowCursor> rows(Space space, std::string_view start, std::string_view end,
                                   bool reverse) override {
-    std::vector<KeySpan> spans;
+    std::vector<DbSpan> spans;
     for (const StatePosition& extent : extents_of(at_)) {
-      KeySpan span =
+      DbSpan span =
           space == Space::kData ? data_span(extent, start, end) : history_span(extent, start, end);
       if (span.begin < span.end) spans.push_back(std::move(span));
     }
@@ -169,7 +169,7 @@ Result<uint64_t> RocksState::history_bytes() const {
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   uint64_t bytes = 0;
   for (const StatePosition& extent : extents_of(view.at())) {
-    bytes += table_bytes(engine.db(), span_of(extent, Space::kHistory));
+    bytes += table_bytes(engine.db(), db_span_of(extent, Space::kHistory));
   }
   return bytes;
 }

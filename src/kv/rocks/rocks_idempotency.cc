@@ -327,7 +327,7 @@ Status RocksIdempotency::build() {
   const Result<std::string_view> former = read(keys_.head(), ReadTier::kAny);
   if (!former) return former.status();
   if (!former->empty()) {
-    const KeySpan span = keys_.span();
+    const DbSpan span = keys_.span();
     batch_->erase_range(span.begin, span.end, {}, {});
     has_pending_rows_ = true;
   }

@@ -172,7 +172,7 @@ class SpanScanner {
         allowance_(request.tier, kKeysCountedAtOnce) {}
 
   bool full() const { return full_; }
-  Status add(const KeySpan& span) {
+  Status add(const DbSpan& span) {
     if (span.begin >= span.end) return Status::ok();
     const rocksdb::Slice lower_bound = to_slice(span.begin);
     const rocksdb::Slice upper_bound = to_slice(span.end);
@@ -202,7 +202,7 @@ class SpanScanner {
     }
     note_hidden_rows(memtable_steps() - memtable_steps_before, found + steps.rows());
     if (it->status().ok() && steps.is_high(found)) {
-      KeySpan walked = span;
+      DbSpan walked = span;
       if (it->Valid()) (request_.reverse ? walked.begin : walked.end) = it->key().ToString();
       state_.engine.garbage().stepped_over(std::move(walked), steps.rows());
     }

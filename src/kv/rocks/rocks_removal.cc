@@ -11,15 +11,16 @@
 
 namespace multiraft::kv {
 
-std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared) {
+std::vector<DbSpan> erasable_spans(const StatePosition& extent, bool shared) {
   if (shared) {
-    std::vector<KeySpan> spans{span_of(extent, Space::kTransactions), span_of(extent, Space::kData),
-                               span_of(extent, Space::kIdempotency)};
+    std::vector<DbSpan> spans{db_span_of(extent, Space::kTransactions),
+                              db_span_of(extent, Space::kData),
+                              db_span_of(extent, Space::kIdempotency)};
     // Each range tombstone slows down reads, and most ranges have no saved rows.
     // A range with pins may have some before it knows of them (deferred_copies.h).
     const RangeDescriptor& range = extent.position.descriptor;
     if (range.saved_through || !range.pins.empty()) {
-      spans.push_back(span_of(extent, Space::kHistory));
+      spans.push_back(db_span_of(extent, Space::kHistory));
     }
     return spans;
   }
@@ -33,7 +34,7 @@ void Erasure::add(GroupId group, const StatePosition& state) {
   bool keeps_first_tablet = true;
   for (StatePosition& extent : extents_of(state)) {
     const bool shared = engine_.shared_tablets().contains(extent.tablet);
-    for (KeySpan& span : erasable_spans(extent, shared)) spans_.push_back(std::move(span));
+    for (DbSpan& span : erasable_spans(extent, shared)) spans_.push_back(std::move(span));
     if (shared) {
       sharing_.push_back(std::move(extent));
     } else {
@@ -75,7 +76,7 @@ Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
     if (buffered.ok() && is_range_group(group)) buffered = batch.Delete(absorbed_key(group));
     MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a removal"));
   }
-  for (const KeySpan& span : erasure.spans()) {
+  for (const DbSpan& span : erasure.spans()) {
     const rocksdb::Status buffered = batch.DeleteRange(to_slice(span.begin), to_slice(span.end));
     MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a removal"));
   }

@@ -127,7 +127,7 @@ bool RocksRows::save_at_commit(std::string_view key, std::string_view saved_row,
   return true;
 }
 
-Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max) {
+Result<ListedSpan> RocksRows::keys_in(const DbSpan& span, size_t keys_max, size_t key_bytes_max) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   ListedSpan listed{span};
   const auto known = std::ranges::find_if(listed_, [&](const ListedSpan& other) {
@@ -175,13 +175,13 @@ Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max, size
 Status RocksRows::erase_range(std::string_view start, std::string_view end, Revision at) {
   size_t key_bytes_left = kRangeChangeBytesMax;
   for (const StatePosition& extent : extents_of(layout_)) {
-    const KeySpan span = data_span(extent, start, end);
+    const DbSpan span = data_span(extent, start, end);
     if (span.begin < span.end) MR_RETURN_IF_ERROR(erase_span(span, at, key_bytes_left));
   }
   return Status::ok();
 }
 
-Status RocksRows::erase_span(const KeySpan& span, Revision at, size_t& key_bytes_left) {
+Status RocksRows::erase_span(const DbSpan& span, Revision at, size_t& key_bytes_left) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   const size_t keys_max = state_.watched ? kRangeChangesMax : kKeysRemovedSingly;
   Result<ListedSpan> listed = keys_in(span, keys_max, key_bytes_left);

@@ -51,11 +51,11 @@ class RocksRows final : public RowStore {
     return {layout_.further.empty() ? layout_.tablet : tablet_of_row(layout_, space, key), space};
   }
   /// Keys that exist in the span, with pending effects. Stops when it exceeds one of the limits.
-  Result<ListedSpan> keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max);
+  Result<ListedSpan> keys_in(const DbSpan& span, size_t keys_max, size_t key_bytes_max);
   /// Returns false if `visit` has ended the walk.
-  Result<bool> walk_span(const KeySpan& span, VisitRow visit);
+  Result<bool> walk_span(const DbSpan& span, VisitRow visit);
   /// Subtracts the size of the keys that it reports to watchers from `key_bytes_left`.
-  Status erase_span(const KeySpan& span, Revision at, size_t& key_bytes_left);
+  Status erase_span(const DbSpan& span, Revision at, size_t& key_bytes_left);
 
   RocksState& state_;
   RocksBatch& batch_;

@@ -34,7 +34,7 @@ Result<uint64_t> bytes_between(rocksdb::DB& db, std::string_view begin, std::str
 Result<std::vector<uint64_t>> sizes_of(rocksdb::DB& db, const std::vector<StatePosition>& extents) {
   std::vector<uint64_t> sizes;
   for (const StatePosition& extent : extents) {
-    const KeySpan span = span_of(extent, Space::kData);
+    const DbSpan span = db_span_of(extent, Space::kData);
     const Result<uint64_t> bytes = bytes_between(db, span.begin, span.end);
     if (!bytes) return bytes.status();
     sizes.push_back(*bytes);
@@ -45,7 +45,7 @@ Result<std::vector<uint64_t>> sizes_of(rocksdb::DB& db, const std::vector<StateP
 Result<uint64_t> bytes_of_space(rocksdb::DB& db, const StatePosition& state, Space space) {
   uint64_t sum = 0;
   for (const StatePosition& extent : extents_of(state)) {
-    const KeySpan span = span_of(extent, space);
+    const DbSpan span = db_span_of(extent, space);
     const Result<uint64_t> bytes = bytes_between(db, span.begin, span.end);
     if (!bytes) return bytes.status();
     sum += *bytes;
@@ -74,7 +74,7 @@ std::string between(std::string_view low, std::string_view high) {
 
 /// Searches the row before which about so many bytes are stored; empty if there is only one row.
 /// `it` ends with the span, and the caller must check its status.
-Result<std::string> bisect(rocksdb::DB& db, rocksdb::Iterator& it, const KeySpan& span,
+Result<std::string> bisect(rocksdb::DB& db, rocksdb::Iterator& it, const DbSpan& span,
                            uint64_t bytes_before) {
   it.Seek(to_slice(span.begin));
   if (it.Valid()) it.Next();
@@ -161,7 +161,7 @@ Result<std::optional<std::string>> RocksState::split_key() const {
   uint64_t wanted = std::accumulate(sizes->begin(), sizes->end(), uint64_t{0}) / 2;
   size_t middle = 0;
   while (middle + 1 < extents.size() && (*sizes)[middle] <= wanted) wanted -= (*sizes)[middle++];
-  const KeySpan span = span_of(extents[middle], Space::kData);
+  const DbSpan span = db_span_of(extents[middle], Space::kData);
   const rocksdb::Slice upper_bound = to_slice(span.end);
   rocksdb::ReadOptions options;
   options.iterate_upper_bound = &upper_bound;

@@ -305,7 +305,7 @@ Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch&
   batch.deleted_bytes += GarbageCollector::kFlushBytesMax;
   for (const StatePosition& extent : extents_of(child)) {
     engine_.expiry().disown(extent);
-    for (const KeySpan& span : erasable_spans(extent, /*shared=*/true)) {
+    for (const DbSpan& span : erasable_spans(extent, /*shared=*/true)) {
       const rocksdb::Status buffered =
           batch.rows.batch().DeleteRange(to_slice(span.begin), to_slice(span.end));
       MR_RETURN_IF_ERROR(from_rocks(buffered, "buffer a split"));
@@ -407,7 +407,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
       }
     }
     if (view.kind == CommandKind::kDeleteRange && descriptor_.pins.overlaps(view.key, view.end)) {
-      const std::string_view end = view.end.empty() ? keyspace_end() : view.end;
+      const std::string_view end = closed_end(view.end);
       wanted.counts.push_back(
           {std::string(view.key), std::string(end), kErasedPieceKeysMax, kErasedPieceBytesMax});
       break;

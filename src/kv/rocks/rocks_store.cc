@@ -61,7 +61,7 @@ class CommittedStoreRows final : public StoreRows {
 
   Status scan(std::string_view start, std::string_view end, Visit visit) override {
     if (!prefix_ || start >= end) return Status::ok();
-    KeySpan span{prefix_->with(start), prefix_->with(end)};
+    DbSpan span{prefix_->with(start), prefix_->with(end)};
     const rocksdb::Slice upper_bound = to_slice(span.end);
     rocksdb::ReadOptions options = view_.options(tier_);
     options.iterate_upper_bound = &upper_bound;

@@ -36,7 +36,7 @@ WalkCheck::WalkCheck(rocksdb::DB& db, const rocksdb::ReadOptions& options,
                      std::string_view from)
     : db_(db), options_(options), borders_(std::move(borders)) {
   for (const StatePosition& extent : extents_of(state)) {
-    const KeySpan span = span_of(extent, space);
+    const DbSpan span = db_span_of(extent, space);
     const auto first = std::ranges::lower_bound(
         *borders_, std::max(span.begin, TabletPrefix(extent.tablet, space).with(from)));
     const auto end = std::ranges::lower_bound(*borders_, span.end);

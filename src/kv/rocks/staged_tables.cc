@@ -27,12 +27,12 @@ Status StagedTables::end_file() {
 }
 
 Status StagedTables::install(const std::string& position_key, const std::string& position,
-                             const std::vector<KeySpan>& old_spans, bool in_memtable) {
+                             const std::vector<DbSpan>& old_spans, bool in_memtable) {
   // Use separate files: one from the positions up to a tablet would overlap with all groups.
   MR_RETURN_IF_ERROR(end_file());
   MR_RETURN_IF_ERROR(add(position_key, position));
   MR_RETURN_IF_ERROR(end_file());
-  for (const KeySpan& span : old_spans) {
+  for (const DbSpan& span : old_spans) {
     MR_RETURN_IF_ERROR(begin_row());
     MR_RETURN_IF_ERROR(written(writer_->DeleteRange(to_slice(span.begin), to_slice(span.end))));
     MR_RETURN_IF_ERROR(end_file());

@@ -34,7 +34,7 @@ class StagedTables {
   /// the old spans. `in_memtable`: some rows of the group are not flushed. The ingestion would
   /// flush them too, but block all writers meanwhile.
   Status install(const std::string& position_key, const std::string& position,
-                 const std::vector<KeySpan>& old_spans, bool in_memtable);
+                 const std::vector<DbSpan>& old_spans, bool in_memtable);
   size_t file_count() const { return paths_.size(); }
 
  private:

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "base/span.h"
+
 namespace multiraft::kv {
 
 TabletTimes::~TabletTimes() {
@@ -14,7 +16,7 @@ TabletTimes::Ranges::iterator TabletTimes::range_of(std::string_view key) {
   auto range = ranges_.upper_bound(key);
   if (range == ranges_.begin()) return ranges_.end();
   --range;
-  return range->second.end.empty() || key < range->second.end ? range : ranges_.end();
+  return Span(range->first, range->second.end).ends_after(key) ? range : ranges_.end();
 }
 
 /// Makes `key` a border. Both parts keep all times, since it is unknown whose they are.
@@ -55,7 +57,7 @@ void TabletTimes::disown(const std::string& start, const std::string& end) {
   cut(start);
   if (!end.empty()) cut(end);
   auto range = ranges_.lower_bound(start);
-  while (range != ranges_.end() && (end.empty() || range->first < end)) range = erase(range);
+  while (range != ranges_.end() && Span(start, end).ends_after(range->first)) range = erase(range);
 }
 
 void TabletTimes::add(uint64_t at, Times& times) {

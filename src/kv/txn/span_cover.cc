@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "base/assert.h"
+#include "base/span.h"
 
 namespace multiraft::kv {
 
@@ -15,10 +16,10 @@ bool SpanCover::contains(std::string_view key) const {
 }
 
 std::optional<std::string> SpanCover::first_in(std::string_view start, std::string_view end) const {
-  if (!end.empty() && start >= end) return std::nullopt;
+  if (Span(start, end).is_empty()) return std::nullopt;
   const auto next = depths_.upper_bound(start);
   if (depth_before(next) > 0) return std::string(start);
-  if (next == depths_.end() || (!end.empty() && next->first >= end)) return std::nullopt;
+  if (next == depths_.end() || !Span(start, end).ends_after(next->first)) return std::nullopt;
   return next->first;
 }
 

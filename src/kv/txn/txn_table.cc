@@ -3,16 +3,10 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/span.h"
 
 namespace multiraft::kv {
 namespace {
-
-/// The entries of a map in [start, end).
-template <class Map>
-auto entries_between(Map& map, std::string_view start, std::string_view end) {
-  const auto first = map.lower_bound(start);
-  return std::pair(first, end.empty() ? map.end() : map.lower_bound(std::max(start, end)));
-}
 
 /// The lock that the entry of this revision has made.
 template <class Map>
@@ -28,7 +22,7 @@ template <class Map>
 auto entries_held_by(const TxnId& id, const Map& map, std::string_view start,
                      std::string_view end) {
   std::vector<std::pair<std::string, typename Map::mapped_type>> held;
-  for (auto [at, last] = entries_between(map, start, end); at != last; ++at) {
+  for (auto [at, last] = entries_in(map, {start, end}); at != last; ++at) {
     if (at->second.holder->id == id) held.emplace_back(*at);
   }
   return held;
@@ -98,7 +92,7 @@ std::optional<std::string> TxnTable::first_lock(std::string_view start, std::str
       (mode == LockMode::kRead ? spanned_exclusively_ : spanned_).first_in(start, end);
   if (spanned && *spanned == start) return spanned;
   for (auto [at, last] =
-           entries_between(rows_.locks, start, spanned ? std::string_view(*spanned) : end);
+           entries_in(rows_.locks, {start, spanned ? std::string_view(*spanned) : end});
        at != last; ++at) {
     if (!are_compatible(at->second.mode, mode)) return at->first;
   }
@@ -133,7 +127,7 @@ std::vector<std::pair<std::string, SpanLock>> TxnTable::spans_of(const TxnId& id
 size_t TxnTable::stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const {
   const MutexLock lock(mutex_);
   size_t bytes = 0;
-  for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
+  for (auto [at, last] = entries_in(rows_.locks, {start, end}); at != last; ++at) {
     if (at->second.holder->id == id) bytes += 2 * at->first.size() + at->second.value_bytes;
   }
   return bytes;
@@ -159,10 +153,10 @@ void TxnTable::inspect(absl::FunctionRef<void(const TxnRows&)> visit) const {
 
 void TxnTable::for_each_change(std::string_view start, std::string_view end,
                                absl::FunctionRef<bool(const std::string&, Change)> take) const {
-  for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
+  for (auto [at, last] = entries_in(rows_.locks, {start, end}); at != last; ++at) {
     if (at->second.changes && !take(at->first, {at->second.revision, at->second.mode})) return;
   }
-  for (auto [at, last] = entries_between(visible_, start, end); at != last; ++at) {
+  for (auto [at, last] = entries_in(visible_, {start, end}); at != last; ++at) {
     if (!take(at->first, at->second)) return;
   }
 }

@@ -4,6 +4,7 @@
 
 #include "api/text.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/kv_engine.h"
 #include "rest/handlers.h"
 
@@ -62,7 +63,7 @@ std::string complete_bounds(const keyspace::SnapshotId& snapshot, KeyBounds& bou
   bounds.is_prefix = false;
   if (bounds.start.empty()) bounds.start = snapshot.start;
   if (bounds.end.empty()) bounds.end = snapshot.end;
-  if (bounds.end.empty() || bounds.start < bounds.end) return {};
+  if (!span_of(bounds).is_empty()) return {};
   return "these keys are outside of the snapshot: read within its span, or take another snapshot";
 }
 

@@ -7,6 +7,7 @@
 #include <future>
 
 #include "base/assert.h"
+#include "base/span.h"
 #include "base/worker_budgets.h"
 #include "env/posix/posix_env.h"
 #include "kv/command.h"
@@ -375,7 +376,7 @@ std::optional<service::KeyRange> FakeService::find(std::string_view key) const {
 std::optional<service::KeyRange> FakeService::find_below(std::string_view end) const {
   std::optional<service::KeyRange> last;
   for (service::KeyRange& range : cluster_.ranges()) {
-    if (end.empty() || range.start < end) last = std::move(range);
+    if (Span({}, end).ends_after(range.start)) last = std::move(range);
   }
   return last;
 }

@@ -8,6 +8,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "base/span.h"
 
 namespace multiraft::rest {
 namespace {
@@ -41,7 +42,7 @@ class PositionBuilder {
     admission::Meter::count(bytes);
     bytes_ += bytes;
     const bool is_in_order = position_.empty() || border > last_border();
-    if (!is_in_order || (!end_.empty() && border >= end_) ||
+    if (!is_in_order || !Span({}, end_).ends_after(border) ||
         border.size() > limits::kKeyBytesMax + 1 || bytes_ > kPositionMemoryBytesMax) {
       return false;
     }

@@ -6,6 +6,7 @@
 #include "api/text.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "rest/answers.h"
 #include "rest/history/requests.h"
 #include "rest/key_bounds.h"
@@ -207,8 +208,7 @@ void WatchHandler::keys(Call& call) {
   }
   const std::optional<service::KeyRange> range = service_.ranges().find(spec.start);
   if (!range) return refuse_watch(exchange, api::no_owner());
-  if (spec.from.size() <= 1 &&
-      (range->end.empty() || (!spec.end.empty() && spec.end <= range->end))) {
+  if (spec.from.size() <= 1 && !ends_before(range->end, spec.end)) {
     exchange.response.add_header("Multiraft-Range",
                                  to_string(range->id) + ";" + std::to_string(range->version));
     return watch_replica(call, range->id, std::move(request), history);

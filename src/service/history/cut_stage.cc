@@ -11,6 +11,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/reader_of.h"
 #include "kv/txn/txn_table.h"
 #include "service/fence_gate.h"
@@ -42,7 +43,7 @@ std::vector<Blocker> blockers_of(const kv::KvReader& reader, const RangeReport& 
   reader.transactions()->inspect([&](const kv::TxnRows& rows) {
     absl::flat_hash_map<const kv::Holder*, size_t> index_of;
     for (auto at = rows.locks.lower_bound(span.start);
-         at != rows.locks.end() && (span.end.empty() || at->first < span.end); ++at) {
+         at != rows.locks.end() && span_of(span).ends_after(at->first); ++at) {
       const kv::Holder* const holder = at->second.holder.get();
       if (!at->second.changes || (only && holder->id != *only)) continue;
       if (!index_of.contains(holder)) {
@@ -127,13 +128,10 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
       const kv::RangeDescriptor range = reader->descriptor();
       report.version = range.version;
       report.start = std::max(request_->start, range.start);
-      const bool ends_first =
-          !range.end.empty() && (request_->end.empty() || range.end < request_->end);
-      report.end = ends_first ? range.end : request_->end;
+      report.end = min_end(range.end, request_->end);
       report.revision = range.revision_at(replica->applied);
       report.pins = range.pins;
-      const bool has_keys = report.end.empty() || report.start < report.end;
-      if (!has_keys || !range.owns(report.start, report.end)) return true;
+      if (span_of(report).is_empty() || !range.owns(report.start, report.end)) return true;
       const std::optional<CutState> state = state_of(open, *replica, *reader, range, report);
       if (!state && !is_late_) return false;
       report.state = state.value_or(CutState::kChanged);
@@ -251,7 +249,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     if (open.asked.since && open.asked.since != report.revision) {
       const auto feed = context_.watch_feed->open(report.range, report.revision);
       const auto is_inside = [&report](std::string_view key) {
-        return report.start <= key && (report.end.empty() || key < report.end);
+        return span_of(report).contains(key);
       };
       if (has_changed(feed->history(), open.asked.since, report.revision, is_inside)) {
         return CutState::kChanged;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/span.h"
 #include "kv/command.h"
 #include "kv/txn/step.h"
 
@@ -12,9 +13,7 @@ namespace multiraft::service {
 namespace {
 
 bool would_change(const kv::CommandView& command, const WriteHolds::Hold& span) {
-  const auto is_inside = [&](const auto& item) {
-    return span.start <= item.key && (span.end.empty() || item.key < span.end);
-  };
+  const auto is_inside = [&](const auto& item) { return span_of(span).contains(item.key); };
   const auto writes_inside = [&](const kv::Operation& operation) {
     return operation.kind != kv::Operation::Kind::kGet && is_inside(operation);
   };
@@ -22,8 +21,7 @@ bool would_change(const kv::CommandView& command, const WriteHolds::Hold& span) 
     return is_inside(command);
   }
   if (command.kind == kv::CommandKind::kDeleteRange) {
-    return (span.end.empty() || command.key < span.end) &&
-           (command.end.empty() || span.start < command.end);
+    return span_of(span).meets({command.key, command.end});
   }
   // Of the steps, only those that lock or decide name any operations.
   return std::ranges::any_of(command.transaction.then, writes_inside) ||

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/reader_of.h"
 #include "kv/txn/txn_table.h"
 #include "service/node_service.h"
@@ -89,7 +90,7 @@ bool has_adds(const host::ReadPermit& permit, const kv::Claim& key) {
 }
 
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query) {
-  if (!query.end.empty() && query.start >= query.end) return std::nullopt;
+  if (span_of(query).is_empty()) return std::nullopt;
   if (query.count_only) return std::pair(query.start, query.end);
   if (!query.reverse) return std::pair(query.start, kv::key_after(query.start));
   if (query.end.size() > 1 && query.end.back() == '\0')

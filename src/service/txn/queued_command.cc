@@ -40,7 +40,7 @@ QueuedCommand::QueuedCommand(SharedBytes its_bytes) : bytes(std::move(its_bytes)
   if (kv::decode_command(entry.empty() ? bytes : entry, view) != kv::ResultCode::kApplied) return;
   kind = view.kind;
   if (kind == kv::CommandKind::kDeleteRange) {
-    const std::string_view end = view.end.empty() ? kv::keyspace_end() : view.end;
+    const std::string_view end = kv::closed_end(view.end);
     if (view.key < end) claims.push_back({view.key, end});
   } else if (kind == kv::CommandKind::kTransaction) {
     claims = kv::claims_of(view.transaction);

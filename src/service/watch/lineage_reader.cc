@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/span.h"
 
 namespace multiraft::service {
 
@@ -35,8 +36,7 @@ bool LineageReader::seek(Cursor& cursor) {
     cursor.head_bytes = bytes_before - cursor.slice.bytes.size();
     const kv::Change& head = cursor.head;
     if (head.revision > piece.through) return false;
-    const bool is_inside = head.key >= piece.start && (piece.end.empty() || head.key < piece.end);
-    if (is_inside && head.revision > piece.after) return true;
+    if (span_of(piece).contains(head.key) && head.revision > piece.after) return true;
   }
 }
 

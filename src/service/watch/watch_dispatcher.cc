@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "multiraft/state_machine.h"
 #include "service/watch/audience.h"
 
@@ -80,7 +81,7 @@ std::optional<GroupFeed::Annex> GroupFeed::last_annex(kv::Revision after, kv::Re
                                                       std::string_view end) {
   const MutexLock lock(mutex_);
   for (auto annex = annexes_.rbegin(); annex != annexes_.rend() && annex->at > after; ++annex) {
-    if (annex->first_at <= through && (end.empty() || annex->start < end)) return *annex;
+    if (annex->first_at <= through && Span({}, end).ends_after(annex->start)) return *annex;
   }
   return std::nullopt;
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "base/span.h"
 #include "kv/pins/pin_command.h"
 
 namespace multiraft::upkeep {
@@ -31,11 +32,9 @@ bool KnownFeeds::has_removed_user_of(const kv::Pin& snapshot) const {
 FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
   FeedPinnings missing;
   for (const registry::FeedRecord& feed : *records) {
-    const std::string_view start = std::max(feed.start, range.start);
-    const bool ends_first = range.end.empty() || (!feed.end.empty() && feed.end < range.end);
-    const std::string_view end = ends_first ? feed.end : range.end;
-    if (!created.contains(feed.number) || (!end.empty() && end <= start)) continue;
-    if (range.pins.covering(kv::Pin::Kind::kFeed, feed.number, start, end).empty()) {
+    const Span keys = span_of(feed).intersection(span_of(range));
+    if (!created.contains(feed.number) || keys.is_empty()) continue;
+    if (range.pins.covering(kv::Pin::Kind::kFeed, feed.number, keys.start, keys.end).empty()) {
       missing[feed.number] = feed.pinnings;
     }
   }

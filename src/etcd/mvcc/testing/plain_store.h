@@ -75,7 +75,7 @@ class PlainStore {
   static std::vector<mvccpb::KeyValue> select(const Keys& keys, const Request& request) {
     std::vector<mvccpb::KeyValue> found;
     for (const auto& entry : keys) {
-      if (etcd_api::KeySpan::of(request).contains(entry.first)) found.push_back(entry.second);
+      if (etcd_api::RequestedKeys::of(request).contains(entry.first)) found.push_back(entry.second);
     }
     return found;
   }

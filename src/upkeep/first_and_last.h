@@ -5,7 +5,7 @@
 
 namespace multiraft::upkeep {
 
-struct KeySpan {
+struct FirstAndLast {
   std::string first;
   std::string last;  ///< Included.
 };
