@@ -9,6 +9,7 @@ mr_module(kv
          pins/change_marks.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
          txn/claim.h txn/part_read.h txn/span_cover.h fence_command.h write_fences.h
+         transaction_rules.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc

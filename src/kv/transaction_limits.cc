@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command.h"
+#include "kv/transaction_rules.h"
 
 namespace multiraft::kv {
 namespace {
@@ -50,11 +51,10 @@ Status check_limits(const Transaction& transaction) {
   const auto refuse = [](std::string what) {
     return Status(StatusCode::kInvalidArgument, std::move(what));
   };
-  size_t bytes = 0;
-  size_t largest = 0;
+  TransactionBytes bytes;
   const auto add = [&](std::string_view key, std::string_view value) {
-    bytes += key.size() + value.size();
-    largest = std::max(largest, value.size());
+    bytes.add_key(key.size());
+    bytes.add_value(value.size());
     if (!valid_key(key)) return refuse("a key must have 1 to 4096 bytes");
     return valid_value(value) ? Status::ok() : refuse("a value has more than 8 MiB");
   };
@@ -74,7 +74,7 @@ Status check_limits(const Transaction& transaction) {
     }
     if (compare.key >= compare.end) return refuse("the start of a count must be below its end");
     // The boundaries of ranges may replace its bounds, and each part must be within the limits too.
-    bytes += 2 * limits::kKeyBytesMax;
+    bytes.add_key(2 * limits::kKeyBytesMax);
     counted += compare.count;
   }
   if (has_too_many_overlaps(transaction.compares)) {
@@ -89,7 +89,7 @@ Status check_limits(const Transaction& transaction) {
       if (!valid_ttl(operation.ttl_seconds)) return refuse("a ttl of more than 31536000 seconds");
     }
   }
-  if (bytes - largest > limits::kTransactionBytesMax) {
+  if (bytes.is_too_large()) {
     return refuse(std::string("more than 4 MiB of keys and values besides the largest value") +
                   (transaction.counted_keys() > 0 ? ", of which each count takes 8 KiB" : ""));
   }

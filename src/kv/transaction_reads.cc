@@ -71,21 +71,9 @@ Result<bool> TransactionReads::holds(const Compare& compare) {
   }
   const Result<std::optional<StoredValue>> found = look(compare.key, compare.value.size());
   if (!found) return found.status();
-  const std::optional<StoredValue>& present = *found;
-  switch (compare.kind) {
-    case Compare::Kind::kExists:
-      return present.has_value();
-    case Compare::Kind::kAbsent:
-      return !present;
-    case Compare::Kind::kRevision:
-      return present && present->revision == compare.revision;
-    case Compare::Kind::kValue:
-      return present && value_bytes(compare.key) == compare.value.size() &&
-             present->value == compare.value;
-    case Compare::Kind::kCount:
-      break;
-  }
-  MR_UNREACHABLE("compare kind");
+  std::optional<ComparedRow> row;
+  if (*found) row = {(*found)->revision, value_bytes(compare.key), (*found)->value};
+  return kv::holds(compare, row);
 }
 
 Result<bool> TransactionReads::all_hold(const std::vector<Compare>& compares) {
@@ -97,14 +85,9 @@ Result<bool> TransactionReads::all_hold(const std::vector<Compare>& compares) {
   return true;
 }
 
-void TransactionReads::count_answered(size_t value_bytes) {
-  answered_bytes_ += value_bytes;
-  largest_answered_ = std::max(largest_answered_, value_bytes);
-}
-
 bool TransactionReads::is_too_large() const {
   return counted_bytes_ > kLookedBytesMax || looked_bytes_ > kLookedBytesMax ||
-         answered_bytes_ - largest_answered_ > limits::kTransactionBytesMax;
+         answered_.is_too_large();
 }
 
 Result<Outcome> run_reads(const Transaction& transaction, Revision revision,

@@ -14,6 +14,7 @@
 #include "kv/command.h"
 #include "kv/outcome.h"
 #include "kv/stored_value.h"
+#include "kv/transaction_rules.h"
 
 namespace multiraft::kv {
 
@@ -60,7 +61,7 @@ class TransactionReads {
   Result<bool> holds(const Compare& compare);
   Result<bool> all_hold(const std::vector<Compare>& compares);
   /// A value of this size is part of the answer.
-  void count_answered(size_t value_bytes);
+  void count_answered(size_t value_bytes) { answered_.add_value(value_bytes); }
   bool is_too_large() const;
 
  private:
@@ -76,8 +77,7 @@ class TransactionReads {
   absl::node_hash_map<std::string_view, Row> looked_;
   size_t looked_bytes_ = 0;
   size_t counted_bytes_ = 0;  ///< Apart, because a scan both compares and counts each of its keys.
-  size_t answered_bytes_ = 0;
-  size_t largest_answered_ = 0;
+  TransactionBytes answered_;
 };
 
 /// Executes a transaction without writes on the state at this revision.

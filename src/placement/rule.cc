@@ -76,7 +76,7 @@ bool Constraint::admits(const Labels& labels) const {
 }
 
 bool Rule::covers(std::string_view from, std::string_view to) const {
-  return start <= from && !ends_before(end, to);
+  return span_of(*this).covers({from, to});
 }
 
 Status validate(const Rule& rule) {

@@ -272,8 +272,7 @@ void Attempt::take(const Piece& piece, kv::Outcome outcome) {
     for (size_t i = 0; i < branch.size(); ++i) {
       if (!piece.has(branch[i].key) || taken++ >= outcome.results.size()) continue;
       results[i] = std::move(outcome.results[taken - 1]);
-      read_bytes_ += results[i].value.size();
-      largest_read_ = std::max(largest_read_, results[i].value.size());
+      read_bytes_.add_value(results[i].value.size());
     }
   };
   spread(plan_->transaction.then, then_);
@@ -291,10 +290,10 @@ void Attempt::take(const Piece& piece, kv::Outcome outcome) {
     error_ = {StatusCode::kInternal, "a range has returned unexpected results for a lock"};
     end_with(End::kError);
   }
-  if (read_bytes_ - largest_read_ > limits::kTransactionBytesMax) end_with(End::kTooLarge);
+  if (read_bytes_.is_too_large()) end_with(End::kTooLarge);
   // The values are kept while the attempt waits for further locks, which can take seconds.
-  if (end_ == End::kLocked && read_bytes_ >= kChargedBytesMin &&
-      !read_memory_.resize(read_bytes_)) {
+  if (end_ == End::kLocked && read_bytes_.total() >= kChargedBytesMin &&
+      !read_memory_.resize(read_bytes_.total())) {
     error_ = {StatusCode::kOverloaded, admission::no_memory().message()};
     end_with(End::kError);
   }

@@ -12,6 +12,7 @@
 #include "keyspace/range_caller.h"
 #include "keyspace/txn/pieces.h"
 #include "keyspace/txn/transactions.h"
+#include "kv/transaction_rules.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::keyspace {
@@ -125,8 +126,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   std::vector<kv::OperationResult> then_;
   std::vector<kv::OperationResult> otherwise_;
   MemoryCharge read_memory_;
-  size_t read_bytes_ = 0;
-  size_t largest_read_ = 0;
+  kv::TransactionBytes read_bytes_;
 
   // -- For a short attempt.
   Piece at_home_;

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "keyspace/txn/read_rounds.h"
+#include "kv/transaction_rules.h"
 #include "service/txn/refutation.h"
 
 namespace multiraft::keyspace {
@@ -12,9 +13,8 @@ namespace {
 
 bool holds_for(const kv::Compare& compare, const kv::SelectedRows& rows) {
   if (compare.is_count()) return rows.size() == compare.count;
-  if (rows.empty()) return service::holds(compare, nullptr);
-  const service::ComparedRow row{rows[0].revision, rows[0].value_bytes, rows[0].value};
-  return service::holds(compare, &row);
+  if (rows.empty()) return kv::holds(compare, std::nullopt);
+  return kv::holds(compare, kv::ComparedRow{rows[0].revision, rows[0].value_bytes, rows[0].value});
 }
 
 /// The selectors are those of the comparisons, of `then` if `reads_then`, and of `otherwise`.
@@ -50,18 +50,16 @@ kv::Outcome outcome_from(const kv::Transaction& transaction, bool reads_then,
   }
   const size_t otherwise = rows.size() - transaction.otherwise.size();
   if (outcome.succeeded && !reads_then) return outcome;
-  size_t bytes = 0;
-  size_t largest = 0;
+  kv::TransactionBytes bytes;
   for (size_t i = outcome.succeeded ? transaction.compares.size() : otherwise;
        i < (outcome.succeeded ? otherwise : rows.size()); ++i) {
     kv::OperationResult& result = outcome.results.emplace_back();
     if (rows[i].empty()) continue;
     kv::SelectedRow& row = rows[i].front();
     result = {kv::Operation::Kind::kGet, true, row.revision, row.expires_at, std::move(row.value)};
-    bytes += result.value.size();
-    largest = std::max(largest, result.value.size());
+    bytes.add_value(result.value.size());
   }
-  if (bytes - largest <= limits::kTransactionBytesMax) return outcome;
+  if (!bytes.is_too_large()) return outcome;
   return {.code = kv::ResultCode::kTooLarge, .revision = {}};
 }
 

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "base/assert.h"
+#include "kv/transaction_rules.h"
 #include "kv/txn/txn_table.h"
 
 namespace multiraft::service {
@@ -13,14 +13,6 @@ constexpr size_t kRefutingBytesMax = 256 * limits::kKiB;
 
 }  // namespace
 
-bool holds(const kv::Compare& compare, const ComparedRow* row) {
-  MR_ASSERT(!compare.is_count());
-  if (row == nullptr) return compare.kind == kv::Compare::Kind::kAbsent;
-  if (compare.kind == kv::Compare::Kind::kRevision) return row->revision == compare.revision;
-  if (compare.kind != kv::Compare::Kind::kValue) return compare.kind == kv::Compare::Kind::kExists;
-  return row->value_bytes == compare.value.size() && row->value == compare.value;
-}
-
 Refutation refute(const kv::KvReader& reader, std::span<const kv::Compare> compares) {
   Refutation result = Refutation::kNone;
   size_t keys = 0;
@@ -30,12 +22,12 @@ Refutation refute(const kv::KvReader& reader, std::span<const kv::Compare> compa
     if (++keys > kRefutingKeysMax || bytes > kRefutingBytesMax) break;
     const Result<std::optional<kv::KvValue>> found = reader.get(compare.key, kv::ReadTier::kCached);
     if (!found) continue;
-    std::optional<ComparedRow> row;
+    std::optional<kv::ComparedRow> row;
     if (*found) row = {(*found)->revision, (*found)->value.size(), (*found)->value};
     if (row && is_false_forever(compare, row->revision)) return Refutation::kCertain;
     bytes += row ? row->value_bytes : 0;
     // The transaction that has locked the key may make the comparison true.
-    if (!holds(compare, row ? &*row : nullptr) &&
+    if (!kv::holds(compare, row) &&
         !reader.transactions()->newest_change(compare.key, kv::key_after(compare.key))) {
       result = Refutation::kLikely;
     }

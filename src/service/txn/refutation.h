@@ -10,15 +10,6 @@
 
 namespace multiraft::service {
 
-/// What a comparison needs to know of a key that exists.
-struct ComparedRow {
-  kv::Revision revision;
-  size_t value_bytes = 0;
-  std::string_view value;  ///< It may be left out if it is longer than the expected one.
-};
-
-/// For the comparison of a key, which is missing if `row` is null.
-bool holds(const kv::Compare& compare, const ComparedRow* row);
 /// The revisions of a key only grow, so this comparison is false in all later states too, whatever
 /// locks there are.
 inline bool is_false_forever(const kv::Compare& compare, kv::Revision stored) {
