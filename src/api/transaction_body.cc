@@ -201,9 +201,9 @@ class TransactionParser {
       if (selector.mode == kv::LockMode::kAdd)
         fail(R"(is a span, which cannot have the mode "add")");
       selector.start = span.key;
-      selector.end = span.end;
+      selector.span_end = span.end;
     }
-    if (!kv::valid_key(selector.start) || selector.end.size() > limits::kKeyBytesMax + 1) {
+    if (!kv::valid_key(selector.start) || selector.span_end.size() > limits::kKeyBytesMax + 1) {
       fail("has a key that is empty, or longer than 4096 bytes");
     }
   }

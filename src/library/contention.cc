@@ -71,7 +71,7 @@ bool Usage::has_all(const std::vector<kv::Selector>& selectors) const {
   return std::ranges::all_of(selectors, [this](const kv::Selector& selector) {
     if (!selector.is_span()) return has(selector.start);
     const auto above = spans.upper_bound(selector.start);
-    return above != spans.begin() && selector.end <= std::prev(above)->second;
+    return above != spans.begin() && selector.span_end <= std::prev(above)->second;
   });
 }
 
@@ -86,7 +86,8 @@ void Usage::include(const Usage& other) {
     for (const auto& [start, end] : each->spans) claims.push_back({start, end});
   }
   std::map<std::string, std::string> united;
-  for (const kv::Claim& span : kv::joined(std::move(claims))) united.emplace(span.start, span.end);
+  for (const kv::Claim& span : kv::joined(std::move(claims)))
+    united.emplace(span.start, span.span_end);
   spans = std::move(united);
   scans_values = scans_values || other.scans_values;
 }

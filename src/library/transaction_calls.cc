@@ -33,7 +33,7 @@ Result<Refreshed> TransactionCalls::refresh(keyspace::RefreshRequest request) co
     }
     const bool has_values = selector.value_bytes_max != 0;
     if (selector.is_span()) {
-      refreshed.state.add_span({selector.start, selector.end}, std::move(items), has_values);
+      refreshed.state.add_span({selector.start, selector.span_end}, std::move(items), has_values);
     } else {
       refreshed.state.add_key(
           selector.start, items.empty() ? std::nullopt : std::optional(std::move(items.front())),

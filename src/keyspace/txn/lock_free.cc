@@ -113,9 +113,9 @@ void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
       static_cast<uint32_t>((ranges.clock.now() - plan.asked) / env::kMillisecond)};
   ReadOrder order{plan.account, {}, ReadOrder::Goal::kRecent, turn};
   for (const kv::Claim& claim : plan.claims) {
-    if (!piece.has(claim.start, claim.end)) continue;
+    if (!piece.has(claim.start, claim.span_end)) continue;
     order.selectors.push_back({std::max(std::string(claim.start), piece.start),
-                               std::min(std::string(claim.end), piece.end), 1, 0, claim.mode});
+                               std::min(std::string(claim.span_end), piece.end), 1, 0, claim.mode});
   }
   read_ranges(ranges, std::move(order),
               [id = turn.id, done = std::move(done)](const ReadResult& result) mutable {

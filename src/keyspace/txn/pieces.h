@@ -16,7 +16,8 @@ namespace multiraft::keyspace {
 /// Reported by other nodes: the index here stays behind for as long as group 0 has no leader.
 using Borders = std::set<std::string, std::less<>>;
 
-/// The claims within [start, end). `start` is claimed, unless the piece is empty.
+/// The claims within [start, end). `start` is claimed, unless the piece is empty. Unlike a Span, a
+/// piece always has an upper bound, so an empty `end` makes it empty.
 struct Piece {
   std::string start;
   std::string end;

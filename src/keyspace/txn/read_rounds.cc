@@ -93,7 +93,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
   static size_t memory_of(const Part& part) {
     size_t bytes = sizeof part + part.piece.start.size() + part.piece.end.size();
     for (const kv::Selector& keys : part.selectors) {
-      bytes += 3 * (sizeof keys + keys.start.size() + keys.end.size());
+      bytes += 3 * (sizeof keys + keys.start.size() + keys.span_end.size());
     }
     return bytes;
   }
@@ -102,14 +102,14 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     Part part{std::move(piece)};
     for (size_t i = 0; i < order_.selectors.size(); ++i) {
       const kv::Selector& whole = order_.selectors[i];
-      if (!part.piece.has(whole.start, whole.end)) continue;
+      if (!part.piece.has(whole.start, whole.span_end)) continue;
       part.indexes.push_back(i);
       kv::Selector& selector = part.selectors.emplace_back(whole);
       if (!selector.is_span()) continue;
       selector.start = std::max(selector.start, part.piece.start);
-      selector.end = std::min(selector.end, part.piece.end);
+      selector.span_end = std::min(selector.span_end, part.piece.end);
       selector.start.shrink_to_fit();
-      selector.end.shrink_to_fit();
+      selector.span_end.shrink_to_fit();
     }
     return part;
   }

@@ -17,8 +17,9 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
   for (const kv::Selector& keys : selectors) {
     const auth::Role role =
         keys.mode == kv::LockMode::kRead ? auth::Role::kReader : auth::Role::kWriter;
-    intervals.push_back(keys.is_span() ? auth::Interval{auth::Role::kReader, keys.start, keys.end}
-                                       : auth::Interval::key(role, keys.start));
+    intervals.push_back(keys.is_span()
+                            ? auth::Interval{auth::Role::kReader, keys.start, keys.span_end}
+                            : auth::Interval::key(role, keys.start));
   }
   if (auto refused =
           service::authorize(caller, {auth::Role::kReader, kFirstRangeGroup, intervals})) {
@@ -27,7 +28,7 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
   // Each range gets a copy of the spans that reach it, so they have the limits of counts.
   kv::Transaction counts;
   for (const kv::Selector& keys : selectors) {
-    if (keys.is_span()) counts.compares.push_back(kv::count_compare(keys.start, keys.end, 0));
+    if (keys.is_span()) counts.compares.push_back(kv::count_compare(keys.start, keys.span_end, 0));
   }
   if (const Status fits = kv::check_limits(counts); !fits) {
     return service::Error{StatusCode::kTooLarge,
@@ -43,7 +44,7 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
 /// A user who may only read a span must not keep other readers out of it.
 bool may_write_some(const Caller& caller, const kv::Selector& span) {
   const auto may_write = [&](std::string_view key) {
-    return span.start <= key && key < span.end &&
+    return span.start <= key && key < span.span_end &&
            !service::authorize(caller, kFirstRangeGroup,
                                auth::Interval::key(auth::Role::kWriter, key));
   };
@@ -71,7 +72,7 @@ void Router::refresh(const Caller& caller, RefreshRequest request, Done<RefreshA
     if (!request.reservation || (keys.is_span() && !may_write_some(caller, keys))) {
       keys.mode = kv::LockMode::kRead;
     }
-    bytes += 3 * (sizeof keys + keys.start.size() + keys.end.size());
+    bytes += 3 * (sizeof keys + keys.start.size() + keys.span_end.size());
   }
   Result<admission::Charge> memory = caller.account.charge(bytes);
   if (!memory) return done({{service::Error{memory.status().code(), memory.status().message()}}});

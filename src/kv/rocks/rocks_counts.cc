@@ -4,6 +4,7 @@
 #include <iterator>
 #include <map>
 
+#include "base/span.h"
 #include "kv/read_allowance.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/rocks/sparing_iterator.h"
@@ -44,7 +45,7 @@ Result<bool> walk_committed(const RocksState& state, rocksdb::ReadOptions option
 }  // namespace
 
 Status walk_view(const RocksState& state, const RocksView& view, ReadTier tier,
-                 ReadAllowance& allowance, const Claim& span, VisitRow visit) {
+                 ReadAllowance& allowance, Span span, VisitRow visit) {
   for (const StatePosition& extent : extents_of(view.at())) {
     const Result<bool> continues =
         walk_committed(state, view.options(tier), data_span(extent, span.start, span.end),

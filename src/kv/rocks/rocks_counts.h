@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/span.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/transaction_reads.h"
 
@@ -22,7 +23,7 @@ struct CountedSpan {
 
 /// A WalkSpan for an open view.
 Status walk_view(const RocksState& state, const RocksView& view, ReadTier tier,
-                 ReadAllowance& allowance, const Claim& span, VisitRow visit);
+                 ReadAllowance& allowance, Span span, VisitRow visit);
 
 /// Appends the keys that these counts will visit to `listed`, if the committed state is at this
 /// index. After an error, which is usual with ReadTier::kCached, it has appended nothing.

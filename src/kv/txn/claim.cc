@@ -48,8 +48,8 @@ std::vector<Claim> joined(std::vector<Claim> claims) {
   size_t kept = 0;
   for (const Claim claim : claims) {
     Claim* const last = kept > 0 ? &claims[kept - 1] : nullptr;
-    if (last != nullptr && (claim.start == last->start || claim.start < last->end)) {
-      last->end = std::max(last->end, claim.end);
+    if (last != nullptr && (claim.start == last->start || claim.start < last->span_end)) {
+      last->span_end = std::max(last->span_end, claim.span_end);
       if (last->mode != claim.mode) last->mode = LockMode::kWrite;
     } else {
       claims[kept++] = claim;

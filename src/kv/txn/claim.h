@@ -25,15 +25,15 @@ using multiraft::key_after;
 /// The highest valid key below this end of a span.
 std::string key_before(std::string_view end);
 
-/// A key, or the span [start, end).
+/// A key, or the span [start, span_end). Unlike a Span, it always has an upper bound.
 struct Claim {
   std::string_view start;
-  std::string_view end{};  ///< Empty for a key.
+  std::string_view span_end{};  ///< Empty for a key.
   LockMode mode = LockMode::kWrite;
 
-  bool is_span() const { return !end.empty(); }
+  bool is_span() const { return !span_end.empty(); }
   /// The first key after the claim.
-  std::string behind() const { return is_span() ? std::string(end) : key_after(start); }
+  std::string behind() const { return is_span() ? std::string(span_end) : key_after(start); }
 };
 
 /// Makes claims ascending and disjoint. Those that overlap become one, which is exclusive unless

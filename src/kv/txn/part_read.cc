@@ -26,10 +26,11 @@ class RowSelection {
   Status select(const Selector& selector, SelectedRows& rows) {
     if (!selector.is_span()) return take(selector, selector.start, rows);
     Status status;
-    MR_RETURN_IF_ERROR(state_.walk(selector.start, selector.end, [&](std::string_view key, size_t) {
-      status = take(selector, key, rows);
-      return status && rows.size() < selector.keys_max && !is_too_large();
-    }));
+    MR_RETURN_IF_ERROR(
+        state_.walk(selector.start, selector.span_end, [&](std::string_view key, size_t) {
+          status = take(selector, key, rows);
+          return status && rows.size() < selector.keys_max && !is_too_large();
+        }));
     return status;
   }
 
@@ -77,7 +78,7 @@ Result<PartRows> select_rows(const PartState& state, std::span<const Selector> s
                              size_t bytes_max) {
   PartRows part{.version = state.descriptor.version, .revision = state.revision};
   for (const Selector& selector : selectors) {
-    if (selector.is_span() ? !state.descriptor.owns(selector.start, selector.end)
+    if (selector.is_span() ? !state.descriptor.owns(selector.start, selector.span_end)
                            : !state.descriptor.owns(selector.start)) {
       return not_owned_status(state.group);
     }
@@ -87,7 +88,7 @@ Result<PartRows> select_rows(const PartState& state, std::span<const Selector> s
     }
     const WriteFences& fences = state.descriptor.fences;
     MR_RETURN_IF_ERROR(fenced_status(selector.is_span()
-                                         ? fences.blocking_read(selector.start, selector.end)
+                                         ? fences.blocking_read(selector.start, selector.span_end)
                                          : fences.blocking_read(selector.start)));
   }
   if (part.state == PartRows::State::kRead && state.is_locked)

@@ -16,7 +16,7 @@
 
 namespace multiraft::kv {
 
-/// A key, or the span [start, end).
+/// A key, or the span [start, span_end). Unlike a Span, it always has an upper bound.
 struct Selector {
   static constexpr size_t kEncodedBytesMin = 17;
   static constexpr uint32_t kWholeValues = UINT32_MAX;
@@ -24,22 +24,22 @@ struct Selector {
   static constexpr uint32_t kKeysMax = limits::kTransactionItemsMax + 1;
 
   std::string start;
-  std::string end{};             ///< Empty for a key.
+  std::string span_end{};        ///< Empty for a key.
   uint32_t keys_max = kKeysMax;  ///< Of a span, only the first keys are read.
   uint32_t value_bytes_max = 0;  ///< A longer value is left out.
   /// For a reservation. A key with LockMode::kAdd is read in spite of its locks.
   LockMode mode = LockMode::kRead;
 
-  bool is_span() const { return !end.empty(); }
-  Claim claim() const { return {start, end, mode}; }
+  bool is_span() const { return !span_end.empty(); }
+  Claim claim() const { return {start, span_end, mode}; }
 };
 
 template <class Io, MaybeConst<Selector> T>
 void fields(Io& io, T& keys) {
-  io(keys.start, keys.end, keys.keys_max, keys.value_bytes_max, keys.mode);
+  io(keys.start, keys.span_end, keys.keys_max, keys.value_bytes_max, keys.mode);
   io.require(valid_key(keys.start) && keys.keys_max <= Selector::kKeysMax);
-  io.require(!keys.is_span() || (keys.start < keys.end && keys.mode != LockMode::kAdd &&
-                                 keys.end.size() <= limits::kKeyBytesMax + 1));
+  io.require(!keys.is_span() || (keys.start < keys.span_end && keys.mode != LockMode::kAdd &&
+                                 keys.span_end.size() <= limits::kKeyBytesMax + 1));
 }
 
 /// Joined claims, which point into the selectors.

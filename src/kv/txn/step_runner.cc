@@ -172,12 +172,12 @@ void StepRunner::write_locks(const Holder& holder, const std::vector<Claim>& key
   SpanCover spanned;
   const auto shared_holder = std::make_shared<const Holder>(holder);
   for (const Claim& claim : dry_run.spans_to_lock()) {
-    SpanLock span{shared_holder, revision_, std::string(claim.end),
+    SpanLock span{shared_holder, revision_, std::string(claim.span_end),
                   step_.shares ? LockMode::kRead : LockMode::kWrite};
     rows_.put(Space::kTransactions, span_row_key(claim.start, span.mode, revision_),
               ValueHead(revision_), encode_span_row(span));
     added.spans.emplace(claim.start, std::move(span));
-    spanned.add(claim.start, claim.end);
+    spanned.add(claim.start, claim.span_end);
   }
   for (const Claim& key : keys) {
     // The lock stores the effects of both branches, so any node can finish the transaction without

@@ -78,7 +78,7 @@ std::optional<Lock> TxnTable::lock_of(std::string_view key, const TxnId* id) con
 }
 
 bool TxnTable::is_locked(const Claim& claim) const {
-  if (claim.is_span()) return first_lock(claim.start, claim.end, claim.mode).has_value();
+  if (claim.is_span()) return first_lock(claim.start, claim.span_end, claim.mode).has_value();
   const MutexLock lock(mutex_);
   const auto found = rows_.locks.find(claim.start);
   return (found != rows_.locks.end() && !are_compatible(found->second.mode, claim.mode)) ||

@@ -67,7 +67,7 @@ struct SpanLock {
 inline size_t lock_memory(std::string_view key) { return 128 + key.size(); }
 inline size_t holder_memory(const TxnId& id) { return 128 + 2 * id.home.size(); }
 inline size_t span_memory(const Claim& span, const TxnId& id) {
-  return lock_memory(span.start) + span.end.size() + holder_memory(id);
+  return lock_memory(span.start) + span.span_end.size() + holder_memory(id);
 }
 inline size_t record_memory(const TxnId& id) { return 256 + 3 * id.home.size(); }
 

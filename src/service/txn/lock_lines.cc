@@ -115,7 +115,7 @@ const std::string* LockLines::span_ahead(const Request& request, const kv::TxnTa
     const Request& other = *within_spans_[i];
     const kv::Claim& span = other.claims[other.begun_claims_ - 1];
     const std::string& awaited = other.joined_.back()->first;
-    if (claim.start <= awaited || claim.start >= span.end ||
+    if (claim.start <= awaited || claim.start >= span.span_end ||
         !is_conflict(is_passing(request), claim.mode, is_passing(other), span.mode) ||
         (!request.joined_.empty() && request.joined_.back()->first >= span.start)) {
       continue;
@@ -130,14 +130,15 @@ const std::string* LockLines::span_ahead(const Request& request, const kv::TxnTa
 /// Each part that another request has passed begins with a line, so this stops before it.
 std::optional<std::string> LockLines::pass_free_keys(Request& request, const kv::Claim& span,
                                                      const kv::TxnTable& locks) {
-  if (!request.passed_.empty() && request.passed_.back().end == span.end) return std::nullopt;
+  if (!request.passed_.empty() && request.passed_.back().span_end == span.span_end)
+    return std::nullopt;
   const std::string from = kv::key_after(request.joined_.back()->first);
-  std::optional<std::string> next = locks.first_lock(from, span.end, span.mode);
+  std::optional<std::string> next = locks.first_lock(from, span.span_end, span.mode);
   const auto line = lines_.lower_bound(from);
-  if (line != lines_.end() && line->first < (next ? std::string_view(*next) : span.end)) {
+  if (line != lines_.end() && line->first < (next ? std::string_view(*next) : span.span_end)) {
     next = line->first;
   }
-  if (!next) hold_span(request, span, span.end);
+  if (!next) hold_span(request, span, span.span_end);
   return next;
 }
 
@@ -146,8 +147,8 @@ void LockLines::hold_span(Request& request, const kv::Claim& span, std::string_v
     request.passed_.push_back({span.start, span.start, span.mode});
   }
   kv::Claim& held = request.passed_.back();
-  passed_[is_passing(request)][span.mode == kv::LockMode::kWrite].add(held.end, end);
-  held.end = end;
+  passed_[is_passing(request)][span.mode == kv::LockMode::kWrite].add(held.span_end, end);
+  held.span_end = end;
 }
 
 bool LockLines::is_awaited(const kv::Claim& claim) const {
@@ -164,7 +165,8 @@ bool LockLines::is_awaited(const kv::Claim& claim) const {
 
 void LockLines::leave(Request& request) {
   for (const kv::Claim& held : request.passed_) {
-    passed_[is_passing(request)][held.mode == kv::LockMode::kWrite].remove(held.start, held.end);
+    passed_[is_passing(request)][held.mode == kv::LockMode::kWrite].remove(held.start,
+                                                                           held.span_end);
   }
   request.passed_.clear();
   request.begun_claims_ = 0;

@@ -124,7 +124,7 @@ void LockQueue::take_turn(admission::Account account, GroupId group, Reader read
 void LockQueue::enter(Range& range, Entry entry, std::span<const kv::Claim> inherited) {
   size_t bytes = kRequestBytes + entry.command.entry.size();
   for (const kv::Claim& claim : entry.place.claims) {
-    bytes += kKeyBytes + (entry.keys ? 3 : 1) * (claim.start.size() + claim.end.size());
+    bytes += kKeyBytes + (entry.keys ? 3 : 1) * (claim.start.size() + claim.span_end.size());
   }
   Result<admission::Charge> memory = entry.account.charge(bytes);
   const size_t in_range = range.entries.size() + range.reads.size();

@@ -69,7 +69,7 @@ std::shared_ptr<const std::vector<kv::Selector>> selectors_of(
     const std::vector<kv::Claim>& claims) {
   auto selectors = std::make_shared<std::vector<kv::Selector>>();
   for (const kv::Claim& claim : claims) {
-    selectors->push_back({std::string(claim.start), std::string(claim.end)});
+    selectors->push_back({std::string(claim.start), std::string(claim.span_end)});
   }
   return selectors;
 }

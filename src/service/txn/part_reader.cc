@@ -40,7 +40,7 @@ void confirm(const PartRequest& request, GroupId range, const ChangeHistory* his
     const auto is_open = [&open](std::string_view key) {
       const auto above = std::ranges::upper_bound(open, key, {}, &kv::Claim::start);
       return above != open.begin() &&
-             (key == std::prev(above)->start || key < std::prev(above)->end);
+             (key == std::prev(above)->start || key < std::prev(above)->span_end);
     };
     if (part.revision != earlier.revision) {
       MR_COVERAGE("service: a read of missing keys is confirmed by the history");

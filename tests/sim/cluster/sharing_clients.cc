@@ -401,7 +401,7 @@ void SharingClients::record_refresh(const keyspace::RefreshAnswer& answer, uint6
     const kv::Selector& keys = answer.selectors[i];
     const kv::SelectedRows& rows = answer.rows.at(i);
     if (keys.is_span()) {
-      reads.compares.push_back(kv::count_compare(keys.start, keys.end, rows.size()));
+      reads.compares.push_back(kv::count_compare(keys.start, keys.span_end, rows.size()));
     } else if (rows.empty()) {
       reads.then.push_back({SharedOperation::kGet, keys.start});
       outcome.results.emplace_back();
