@@ -10,6 +10,7 @@
 #include "api/text.h"
 #include "base/base64.h"
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/counter.h"
 #include "kv/kv_engine.h"
 
@@ -160,7 +161,7 @@ class TransactionParser {
     }
     if (prefix) {
       start = prefix;
-      end = out_.texts.emplace_back(kv::prefix_end(*prefix));
+      end = out_.texts.emplace_back(prefix_end(*prefix));
     }
     const kv::Compare compare =
         kv::count_compare(start.value_or(""), end.value_or(""), count.to_number<uint64_t>());
@@ -195,7 +196,7 @@ class TransactionParser {
     selector.value_bytes_max = keys_only ? 0 : kv::Selector::kWholeValues;
     selector.start = key.value_or("");
     if (!key) {
-      const std::string behind = prefix ? kv::prefix_end(*prefix) : std::string(end.value_or(""));
+      const std::string behind = prefix ? prefix_end(*prefix) : std::string(end.value_or(""));
       const kv::Compare span = kv::count_compare(prefix.value_or(start.value_or("")), behind, 0);
       if (span.key >= span.end) fail(R"(has a "start" that is not below its "end")");
       if (selector.mode == kv::LockMode::kAdd)

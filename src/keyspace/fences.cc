@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/span.h"
 #include "keyspace/span_commands.h"
 #include "keyspace/span_walk.h"
 #include "kv/txn/claim.h"
@@ -276,7 +277,7 @@ void Fences::write(const Caller& caller, uint64_t id, uint64_t token,
     return done({{*refused}});
   }
   if (writes.empty()) return done({{service::Done()}});
-  const std::string end = kv::key_after(writes.back().key);
+  const std::string end = key_after(writes.back().key);
   if (auto refused = authorize_for_fence(caller, writes.front().key, end)) {
     return done({{*refused}});
   }
@@ -288,7 +289,7 @@ void Fences::write(const Caller& caller, uint64_t id, uint64_t token,
     });
     commands.push_back(fence_request({FenceAction::kWrite,
                                       {id, token, kv::FenceMark::Phase::kAll, false,
-                                       std::string(next->key), kv::key_after((behind - 1)->key)},
+                                       std::string(next->key), key_after((behind - 1)->key)},
                                       {next, behind}}));
     next = behind;
   }

@@ -97,8 +97,6 @@ struct ScanPage {
   std::optional<std::string> next;
 };
 
-using multiraft::prefix_end;
-
 /// A key and its expiry time.
 struct ExpiredKey {
   WallTime at;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/span.h"
 #include "library/calling_thread.h"
 
 namespace multiraft::library {
@@ -64,7 +65,7 @@ std::vector<kv::Selector> selectors_for(const Usage& usage, bool reserves) {
 }  // namespace
 
 bool Usage::covers(const std::string& key) const {
-  return overlaps_any(*this, key, kv::key_after(key));
+  return overlaps_any(*this, key, key_after(key));
 }
 
 bool Usage::has_all(const std::vector<kv::Selector>& selectors) const {

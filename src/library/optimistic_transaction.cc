@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/counter.h"
 #include "kv/kv_engine.h"
 #include "library/calling_thread.h"
@@ -39,7 +40,7 @@ KeySpan closed(KeySpan span) {
   if (span.start.empty()) span.start = kv::kLowestKey;
   if (span.end.empty()) span.end = kv::keyspace_end();
   if (span.start.size() > limits::kKeyBytesMax) {
-    span.start = kv::prefix_end(span.start.substr(0, limits::kKeyBytesMax));
+    span.start = prefix_end(span.start.substr(0, limits::kKeyBytesMax));
     if (span.start.empty()) span.start = span.end;
   }
   return span;

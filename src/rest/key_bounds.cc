@@ -26,7 +26,7 @@ std::string take_bounds(api::SpanFields span, KeyBounds& bounds) {
   if (prefix) {
     bounds.is_prefix = true;
     bounds.start = *prefix;
-    bounds.end = kv::prefix_end(*prefix);
+    bounds.end = prefix_end(*prefix);
   } else {
     bounds.start = std::move(start).value_or("");
     bounds.end = end.value_or("");

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/span.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/txn/step.h"
@@ -55,7 +56,7 @@ size_t bytes_of(const WriteAnswer& answer) {
 /// every large page fail.
 bool is_settled(const kv::KvReader& reader, const std::string& key, const kv::ScanPage& page,
                 kv::ReadTier tier) {
-  if (reader.transactions()->has_adds(key, kv::key_after(key))) return false;
+  if (reader.transactions()->has_adds(key, key_after(key))) return false;
   const Result<std::optional<kv::KvValue>> now = reader.get(key, tier);
   if (!now) return false;
   const bool is_shown = !page.items.empty() && page.items.front().key == key;
@@ -218,7 +219,7 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
            auto read =
                reading(account, group, options, Effort::kOneKey, std::move(fetch), std::move(done));
            if (!waits) return read(permit);
-           await_locks(context_, account, group, permit, awaited, kv::key_after(awaited),
+           await_locks(context_, account, group, permit, awaited, key_after(awaited),
                        std::move(read));
          });
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/span.h"
 #include "kv/range_split.h"
 
 namespace multiraft::upkeep {
@@ -82,7 +83,7 @@ Result<std::string> border_by_size(const kv::KvReader& reader, const EntityLooku
   if (entity.empty()) return std::move(*middle);
   const kv::RangeDescriptor range = reader.descriptor();
   if (range.start < entity && has_keys(reader, range.start, entity)) return entity;
-  std::string after = kv::prefix_end(entity);
+  std::string after = prefix_end(entity);
   if (!after.empty() && range.owns(after) && has_keys(reader, after, range.end)) return after;
   return no_border("all of its keys belong to one entity");
 }

@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "base/span.h"
 #include "split_node.h"
 
 namespace multiraft::model {
@@ -48,8 +49,7 @@ TEST(SplitModel, Transactions_KeepTheirLocksAndRecords) {
     };
     const auto lock = [&](GroupId range, Kind kind, const kv::TxnId& id, const std::string& key) {
       const kv::Transaction part{{}, {{kv::Operation::Kind::kPut, key, "moved"}}, {}};
-      return kv::TxnPart{key, kv::key_after(key),
-                         run(range, {.kind = kind, .id = id, .part = part})};
+      return kv::TxnPart{key, key_after(key), run(range, {.kind = kind, .id = id, .part = part})};
     };
     node.split(kParent, "m", kChild);
     node.start_newborns();

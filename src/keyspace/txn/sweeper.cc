@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/questions.h"
 
@@ -56,7 +57,7 @@ void Sweeper::note_rows(GroupId range, const kv::TxnRows& rows) {
     if (seen.locks.empty()) seen.locks.push_back({*held.first_key, {}});
     kv::TxnPart& all = seen.locks.front();
     all.start = std::min(all.start, *held.first_key);
-    all.end = std::max(all.end, kv::key_after(*held.last_key));
+    all.end = std::max(all.end, key_after(*held.last_key));
   }
   for (const auto& [start, fence] : rows.fences)
     note(range, {start, fence.revision}).is_fence = true;

@@ -21,7 +21,6 @@ constexpr LockMode last_of(LockMode) { return LockMode::kWrite; }
 
 constexpr bool are_compatible(LockMode a, LockMode b) { return a == b && a != LockMode::kWrite; }
 
-using multiraft::key_after;
 /// The highest valid key below this end of a span.
 std::string key_before(std::string_view end);
 

@@ -21,7 +21,7 @@ std::string take_span(api::SpanFields fields, KeyBounds& span) {
 }
 
 responses::SpanFields span_response(const std::string& start, const std::string& end) {
-  return {.prefix = end == kv::prefix_end(start) ? std::optional(start) : std::nullopt,
+  return {.prefix = end == prefix_end(start) ? std::optional(start) : std::nullopt,
           .start = responses::unless_empty(start),
           .end = responses::unless_empty(end)};
 }

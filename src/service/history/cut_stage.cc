@@ -51,7 +51,7 @@ std::vector<Blocker> blockers_of(const kv::KvReader& reader, const RangeReport& 
         index_of[holder] = blockers.size();
         blockers.push_back({holder->id, {at->first, {}}});
       }
-      blockers[index_of[holder]].locks.end = kv::key_after(at->first);
+      blockers[index_of[holder]].locks.end = key_after(at->first);
     }
   });
   return blockers;

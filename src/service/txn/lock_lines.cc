@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/span.h"
 
 namespace multiraft::service {
 namespace {
@@ -132,7 +133,7 @@ std::optional<std::string> LockLines::pass_free_keys(Request& request, const kv:
                                                      const kv::TxnTable& locks) {
   if (!request.passed_.empty() && request.passed_.back().span_end == span.span_end)
     return std::nullopt;
-  const std::string from = kv::key_after(request.joined_.back()->first);
+  const std::string from = key_after(request.joined_.back()->first);
   std::optional<std::string> next = locks.first_lock(from, span.span_end, span.mode);
   const auto line = lines_.lower_bound(from);
   if (line != lines_.end() && line->first < (next ? std::string_view(*next) : span.span_end)) {

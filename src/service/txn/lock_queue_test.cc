@@ -6,6 +6,7 @@
 #include <string>
 
 #include "admission/testing/callers.h"
+#include "base/span.h"
 #include "env/sim/sim_environment.h"
 #include "kv/testing/keyspace_ranges.h"
 
@@ -40,8 +41,8 @@ class LockQueueTest : public ::testing::Test {
   void read_stuck(const admission::Account& account, size_t times) {
     executor_->run_and_wait([&] {
       for (size_t i = 0; i < times; ++i) {
-        queue_.read(account, ranges_.id_of("a"), ranges_["a"].reader(), "stuck",
-                    kv::key_after("stuck"), kv::Revision(UINT64_MAX),
+        queue_.read(account, ranges_.id_of("a"), ranges_["a"].reader(), "stuck", key_after("stuck"),
+                    kv::Revision(UINT64_MAX),
                     [this](const Status& status) { ++ended_[status.code()]; });
       }
     });

@@ -92,7 +92,7 @@ bool has_adds(const host::ReadPermit& permit, const kv::Claim& key) {
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query) {
   if (span_of(query).is_empty()) return std::nullopt;
   if (query.count_only) return std::pair(query.start, query.end);
-  if (!query.reverse) return std::pair(query.start, kv::key_after(query.start));
+  if (!query.reverse) return std::pair(query.start, key_after(query.start));
   if (query.end.size() > 1 && query.end.back() == '\0')
     return std::pair(query.end.substr(0, query.end.size() - 1), query.end);
   return std::nullopt;  // No key comes just before this end.
@@ -102,7 +102,7 @@ bool is_free(const host::ReadPermit& permit, std::string_view key) {
   const std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*permit.state_machine);
   const kv::TxnTable& locks = *reader->transactions();
   // A key that is not here yet could arrive with a merge, and with a lock, before it is read.
-  return (locks.empty() || !locks.newest_change(key, kv::key_after(key))) &&
+  return (locks.empty() || !locks.newest_change(key, key_after(key))) &&
          reader->descriptor().owns(key);
 }
 

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "base/span.h"
 #include "kv/transaction_rules.h"
 #include "kv/txn/txn_table.h"
 
@@ -28,7 +29,7 @@ Refutation refute(const kv::KvReader& reader, std::span<const kv::Compare> compa
     bytes += row ? row->value_bytes : 0;
     // The transaction that has locked the key may make the comparison true.
     if (!kv::holds(compare, row) &&
-        !reader.transactions()->newest_change(compare.key, kv::key_after(compare.key))) {
+        !reader.transactions()->newest_change(compare.key, key_after(compare.key))) {
       result = Refutation::kLikely;
     }
   }

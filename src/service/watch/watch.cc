@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "kv/kv_engine.h"
 #include "service/watch/audience.h"
 #include "service/watch/lineage_reader.h"
@@ -55,7 +56,7 @@ class BatchFiller {
 
 std::string WatchRequest::keys_end() const {
   if (end) return *end;
-  return prefix ? kv::prefix_end(key) : key + '\0';
+  return prefix ? prefix_end(key) : key + '\0';
 }
 
 Watch::Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executor& executor,

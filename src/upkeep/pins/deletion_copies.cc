@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/small_limits.h"
+#include "base/span.h"
 #include "kv/command.h"
 #include "kv/txn/claim.h"
 
@@ -34,7 +35,7 @@ class CopyCounter {
     if (command.kind == kv::CommandKind::kFence) {
       // Its puts pass on a full disk too, and get() would be refused.
       for (const kv::Operation& write : command.transaction.then) {
-        count_span(write.key, kv::key_after(write.key));
+        count_span(write.key, key_after(write.key));
       }
       return;
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/coverage.h"
+#include "base/span.h"
 #include "kv/kv_engine.h"
 
 namespace multiraft::sim {
@@ -10,8 +11,7 @@ namespace multiraft::sim {
 bool Credential::allows(const Needs& needs) const {
   if (role < needs.role) return false;
   return prefix.empty() || std::ranges::all_of(needs.spans, [this](const auto& span) {
-           return span.first >= prefix && !span.second.empty() &&
-                  span.second <= kv::prefix_end(prefix);
+           return span.first >= prefix && !span.second.empty() && span.second <= prefix_end(prefix);
          });
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/span.h"
 #include "keyspace/history/cut_messages.h"
 #include "kv/txn/step.h"
 
@@ -153,7 +154,7 @@ bool CutDrill::step_until(const std::function<bool()>& done) {
 
 void CutDrill::take_snapshot(uint64_t coordinator, const Cast& cast) {
   is_snapshot_open_ = true;
-  scene_.take_snapshot_at(coordinator, {cast.low, kv::key_after(cast.high)}, /*ttl_seconds=*/1,
+  scene_.take_snapshot_at(coordinator, {cast.low, key_after(cast.high)}, /*ttl_seconds=*/1,
                           [this](const auto&) { is_snapshot_open_ = false; });
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/coverage.h"
+#include "base/span.h"
 #include "range_orders.h"
 
 namespace multiraft::sim {
@@ -40,7 +41,7 @@ void run_merge_drill(HistoryScene& scene, Operators& operators, int64_t limit_ns
   const auto has_snapshot = std::make_shared<bool>(false);
   if (machines.wait([&] { return scene.truth().exists(low) && scene.truth().exists(high); },
                     env::kSecond)) {
-    scene.take_snapshot_at(0, {low, kv::key_after(high)}, kMergeDrillSnapshotSeconds,
+    scene.take_snapshot_at(0, {low, key_after(high)}, kMergeDrillSnapshotSeconds,
                            [has_snapshot](const auto& reply) { *has_snapshot = reply.is_ok(); });
   }
   // The ranges are then empty, so placement wants to merge them too.

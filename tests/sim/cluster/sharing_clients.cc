@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/feature.h"
+#include "base/span.h"
 #include "random_time.h"
 #include "requests.h"
 
@@ -333,7 +334,7 @@ void SharingClients::read(const std::string& key, Done done) {
         });
   }
   // A page that ends right after the key begins with it in both directions.
-  const service::ScanQuery query{key, kv::key_after(key), 2, /*reverse=*/random_.chance(0.3)};
+  const service::ScanQuery query{key, key_after(key), 2, /*reverse=*/random_.chance(0.3)};
   calls_.call<service::ScanAnswer>(
       [query, options](keyspace::Router& router, auto reply) {
         router.scan(router.local_caller(), query, options, std::move(reply));
@@ -360,9 +361,8 @@ void SharingClients::refresh(Done done) {
     request.selectors.push_back({key, {}, 1, kv::Selector::kWholeValues, kModes[random_.below(4)]});
   }
   if (random_.chance(0.4)) {
-    request.selectors.push_back({places_.front(), kv::key_after(places_.back()),
-                                 kv::Selector::kKeysMax, kv::Selector::kWholeValues,
-                                 kModes[random_.below(3)]});
+    request.selectors.push_back({places_.front(), key_after(places_.back()), kv::Selector::kKeysMax,
+                                 kv::Selector::kWholeValues, kModes[random_.below(3)]});
   }
   send_refresh(request, [this, request, done = std::move(done)](const auto* answer) {
     if (random_.chance(0.7)) {
