@@ -22,9 +22,6 @@ constexpr bool ends_before(std::string_view a, std::string_view b) {
 constexpr std::string_view min_end(std::string_view a, std::string_view b) {
   return ends_before(b, a) ? b : a;
 }
-constexpr std::string_view max_end(std::string_view a, std::string_view b) {
-  return ends_before(a, b) ? b : a;
-}
 
 /// The keys in [start, end). An empty `end` means no upper bound, so Span() has all keys. A span
 /// whose end is not above its start has no keys.

@@ -66,7 +66,6 @@ RC_GTEST_PROP(SpanTest, OrdersEndsByTheKeysBelowThem, ()) {
   const auto below = [](std::string_view end) { return listed({"", end}).size(); };
   RC_ASSERT(ends_before(a, b) == (below(a) < below(b)));
   RC_ASSERT(below(min_end(a, b)) == std::min(below(a), below(b)));
-  RC_ASSERT(below(max_end(a, b)) == std::max(below(a), below(b)));
 }
 
 RC_GTEST_PROP(SpanTest, SelectsAPrefixOrOneKey, ()) {
