@@ -36,5 +36,8 @@ endif()
 file(CONFIGURE OUTPUT ${OUTPUT} @ONLY CONTENT [[
 #include "base/commit.h"
 
-const char* multiraft::built_commit() { return "@commit@"; }
+// The fixed size and the section let scripts/unless_passed compare the binaries of two commits.
+__attribute__((section(".mr_commit"))) static const char kCommit[32] = "@commit@";
+
+const char* multiraft::built_commit() { return kCommit; }
 ]])

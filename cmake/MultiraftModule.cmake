@@ -102,13 +102,14 @@ endfunction()
 # mr_test(NAME SOURCES ... DEPS ... DEFINES ...): a GoogleTest binary, run by ctest as NAME. Everything
 # about it is said here, because it does not exist where MULTIRAFT_TESTS is off.
 #
-# REBINDS_PORTS: the test releases ephemeral ports and relies on them staying free, so ctest runs
-# only one such test at a time. RC_PARAMS "...": settings for rapidcheck besides the fixed seed.
+# REBINDS_PORTS: the test releases ephemeral ports and relies on them staying free, so it runs under
+# tests/support/own_ports. Such tests wait a lot, and start first. SHARDS N: ctest runs the binary
+# as NAME_1 to NAME_N. RC_PARAMS "...": settings for rapidcheck besides the fixed seed.
 function(mr_test name)
   if(NOT MULTIRAFT_TESTS)
     return()
   endif()
-  cmake_parse_arguments(ARG "REBINDS_PORTS" "RC_PARAMS" "SOURCES;DEPS;DEFINES" ${ARGN})
+  cmake_parse_arguments(ARG "REBINDS_PORTS" "RC_PARAMS;SHARDS" "SOURCES;DEPS;DEFINES" ${ARGN})
   mr_instrument(ARG_SOURCES)
   mr_unite(${name} ARG_SOURCES)
   add_executable(${name} ${ARG_SOURCES})
@@ -117,12 +118,25 @@ function(mr_test name)
   target_link_libraries(${name} PRIVATE ${ARG_DEPS} mr_flags mr_test_flags GTest::gtest_main)
   target_precompile_headers(${name} REUSE_FROM mr_test_headers)
   # Brief, so that a failure is not lost among the tests that passed.
-  add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
+  set(command $<TARGET_FILE:${name}> --gtest_brief=1)
   string(JOIN " " rc_params seed=1 ${ARG_RC_PARAMS})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 900 ENVIRONMENT "RC_PARAMS=${rc_params}")
+  set(properties TIMEOUT 900 ENVIRONMENT "RC_PARAMS=${rc_params}")
   if(ARG_REBINDS_PORTS)
-    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK ephemeral_ports)
+    list(PREPEND command ${PROJECT_SOURCE_DIR}/tests/support/own_ports)
+    list(APPEND properties COST 100)
   endif()
+  if(NOT ARG_SHARDS)
+    add_test(NAME ${name} COMMAND ${command})
+    set_tests_properties(${name} PROPERTIES ${properties})
+    return()
+  endif()
+  foreach(shard RANGE 1 ${ARG_SHARDS})
+    math(EXPR index "${shard} - 1")
+    add_test(NAME ${name}_${shard} COMMAND ${command})
+    set_tests_properties(${name}_${shard} PROPERTIES ${properties})
+    set_property(TEST ${name}_${shard} APPEND PROPERTY ENVIRONMENT
+                 GTEST_TOTAL_SHARDS=${ARG_SHARDS} GTEST_SHARD_INDEX=${index})
+  endforeach()
 endfunction()
 
 set(MULTIRAFT_PUBLIC_TESTS "$ENV{MULTIRAFT_PUBLIC_TESTS}" CACHE PATH

@@ -25,12 +25,14 @@ on_exit() {
 trap on_exit EXIT
 
 # A second run would delete the results of the first, and both would build in one directory.
+# A check that is a step of another one runs under the lock of that one.
 mkdir -p "$logs"
 exec {run_lock}>"$(dirname "$logs")/check.lock"
-flock --nonblock "$run_lock" || {
+[[ -v INSIDE_A_CHECK ]] || flock --nonblock "$run_lock" || {
   echo "scripts/check: another check is running in this checkout; wait for it, or use another clone" >&2
   exit 2
 }
+unset INSIDE_A_CHECK
 rm -f "$logs/table"
 
 # Runs a step with its output on the terminal.
@@ -60,13 +62,18 @@ to_file() {
   "$@" >"$log" 2>&1
 }
 
+# add_row NAME RESULT SECONDS NOTE
+add_row() { printf '%-32s %-8s %7s%s\n' "$1" "$2" "$3" "${4:+  $4}" >>"$logs/table"; }
+
+# A step can add a note to its row, by writing it to the file STEP_NOTE.
 record() {
-  local name=$1 start=$SECONDS result=ok
+  local name=$1 start=$SECONDS result=ok note=$logs/note.$BASHPID
   shift
   # A process that a step leaves behind must not hold the lock.
-  "$@" {run_lock}>&- || result=FAILED has_failed=true
+  STEP_NOTE=$note "$@" {run_lock}>&- || result=FAILED has_failed=true
   echo "--- $name: $result ($((SECONDS - start)) s)"
-  printf '%-32s %-8s %7d\n' "$name" $result $((SECONDS - start)) >>"$logs/table"
+  add_row "$name" $result $((SECONDS - start)) "$(cat "$note" 2>/dev/null)"
+  rm -f "$note"
   [[ $result == ok ]]
 }
 

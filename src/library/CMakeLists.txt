@@ -8,7 +8,7 @@ mr_module(library
   DEPS mr_node mr_security mr_keyspace mr_placement mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_client_core mr_env_posix)
 
-mr_test(library_test REBINDS_PORTS
+mr_test(library_test REBINDS_PORTS SHARDS 3
   SOURCES library_test.cc keyspace_test.cc misuse_test.cc optimistic_transaction_test.cc
           old_cluster_test.cc
   DEPS mr_library mr_env_posix)

@@ -2,7 +2,7 @@
 if(MULTIRAFT_TESTS AND NOT MR_SANITIZED AND NOT MULTIRAFT_INSTRUMENTED)
   add_test(NAME install_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${PROJECT_BINARY_DIR})
   set_tests_properties(install_test PROPERTIES LABELS ci TIMEOUT 900 PROCESSORS 2
-                       RESOURCE_LOCK ephemeral_ports)
+                       RESOURCE_LOCK installation)
 endif()
 
 # Packages are never made from a debug build, which is not fortified.
@@ -11,6 +11,6 @@ if(TEST install_test AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
                                       ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py
                                       ${CMAKE_CURRENT_SOURCE_DIR}/test_downgrade.py)
   # Both install from the build directory, and write its list of installed files.
-  set_tests_properties(packages_test PROPERTIES LABELS ci TIMEOUT 900 RESOURCE_LOCK ephemeral_ports
+  set_tests_properties(packages_test PROPERTIES LABELS ci TIMEOUT 900 RESOURCE_LOCK installation
                        ENVIRONMENT MULTIRAFT_BUILD_DIR=${PROJECT_BINARY_DIR})
 endif()

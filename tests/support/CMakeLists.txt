@@ -12,7 +12,9 @@ add_test(NAME long_record_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p n
                                        ${CMAKE_CURRENT_SOURCE_DIR}/long_record_test.py)
 add_test(NAME tiers_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                  ${CMAKE_CURRENT_SOURCE_DIR}/tiers_test.py)
-set_tests_properties(tiers_test PROPERTIES LABELS ci)
+add_test(NAME unless_passed_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                         ${CMAKE_CURRENT_SOURCE_DIR}/unless_passed_test.py)
+set_tests_properties(tiers_test unless_passed_test PROPERTIES LABELS ci)
 
 mr_binary(skipping_sample SOURCES skipping_test.cc DEPS GTest::gtest_main)
 add_test(NAME skipped_tests_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider

@@ -33,4 +33,4 @@ foreach(seed 83 362)
 endforeach()
 # In an adopted epoch, a set of groups before the first segment of a turn counted for epoch 1.
 add_test(NAME backup_sim_copies_20 COMMAND backup_sim --schedule copies --first 20 --seeds 1)
-set_tests_properties(backup_sim backup_sim_crashes PROPERTIES TIMEOUT 900)
+set_tests_properties(backup_sim backup_sim_crashes PROPERTIES TIMEOUT 900 COST 50)

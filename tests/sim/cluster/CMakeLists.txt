@@ -55,7 +55,7 @@ if(NOT MR_SANITIZED)
                        multiraft_sim_more_history PROPERTIES LABELS ci TIMEOUT 900)
 endif()
 set_tests_properties(multiraft_sim multiraft_sim_merges multiraft_sim_history
-                     PROPERTIES TIMEOUT 900)
+                     PROPERTIES TIMEOUT 900 COST 50)
 # Seeds that have found errors: a merged range that no change of the registry names, and one on an
 # older disk.
 foreach(seed 2400 2930)
