@@ -32,5 +32,5 @@ def test_Server_KeepsAKeyWhenItsLeaderIsKilled(binaries, monkeypatch):
         assert survivor.ask("GET", "/v1/groups/1/kv/colour").text() == "blue"
 
 
-def test_Server_PassesTheSmokeTests(cluster_tests):
-    cluster_tests("smoke")
+def test_Server_PassesTheSmokeTests(smoke_tests):
+    smoke_tests()

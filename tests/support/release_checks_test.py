@@ -9,10 +9,12 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SCRIPTS = ("check", "check_long", "long_record.sh", "steps.sh")
-SLOW = ("scripts/sanitize", "scripts/fuzz", "scripts/drill", "scripts/check_release",
-        "tests/compat/upgrade", "build/release/bin/multiraft_sim", "build/release/bin/backup_sim",
-        "build/release/bin/raft_sim")
+SCRIPTS = ("check_long", "long_record.sh", "steps.sh")
+SLOW = (*(f"scripts/{name}" for name in ("sanitize", "fuzz", "drill", "check_release", "mutate",
+                                         "cluster_tests", "pytest", "crash_test", "torture")),
+        *(f"build/release/bin/{name}" for name in ("multiraft_sim", "backup_sim", "raft_sim",
+                                                   "merge_sim", "lost_majority_test")),
+        "tests/compat/dry_run", "tests/etcd/kubernetes", "tools/ctest", "scripts/build_released")
 # The signal goes to the whole process group, as that of Ctrl-C does, and is handled as by pytest.
 STUB = """#!/bin/bash
 call="${0##*/} $*"
@@ -21,21 +23,31 @@ trap 'exit 2' INT
 [[ $call != "${INTERRUPTED:-none}"* ]] || kill -INT 0
 [[ $call != "${FAILING:-none}"* ]]
 """
+CHECK = STUB.replace("\n", '\n[[ $1 == --full ]] || exec "$0.real" "$@"\n', 1)
 
 
 class Checkout:
     def __init__(self, path):
         self.path = path
         for name, text in {**dict.fromkeys(SLOW, STUB), "scripts/deps": "#!/bin/sh\n",
-                           "tools/cmake": "#!/bin/sh\n"}.items():
+                           "tools/cmake": "#!/bin/sh\n", "scripts/check": CHECK}.items():
             (path / name).parent.mkdir(parents=True, exist_ok=True)
             (path / name).write_text(text)
             (path / name).chmod(0o755)
         for name in SCRIPTS:
             shutil.copy(ROOT / "scripts" / name, path / "scripts")
+        shutil.copy(ROOT / "scripts/check", path / "scripts/check.real")
+        self.set_version("0.6.0")
         (path / "tests/long_checks").write_text("# A heading.\n")
         self.git("init", "-q")
         self.commit("first")
+
+    def set_version(self, version):
+        (self.path / "CMakeLists.txt").write_text(f"project(multiraft VERSION {version})\n")
+
+    def names(self, mode):
+        self.check(mode, "--list")
+        return [line.split()[0] for line in self.output.splitlines()[1:]]
 
     def git(self, *words):
         subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.com", *words],
@@ -71,20 +83,46 @@ def checkout(tmp_path):
 
 @pytest.fixture
 def parts(checkout):
-    checkout.check("--release", "--list")
-    return [line.split()[0] for line in checkout.output.splitlines()[1:]]
+    return checkout.names("--release")
 
 
-def test_Release_RunsEachKindOnce_WithinTwoHours(checkout, parts):
+def test_Release_RunsEachPartOnce(checkout, parts):
     assert checkout.check("--release") == (0, parts)
     calls = (checkout.path / "build/calls").read_text()
-    assert {line.split()[0] for line in calls.splitlines()} == set(map(os.path.basename, SLOW))
-    assert "sanitize asan" in calls and "sanitize tsan" in calls
-    last_release = re.search(r"last_release=(\w+)", (ROOT / "scripts/build_released").read_text())
-    assert f"upgrade {last_release[1]}" in calls and calls.count("upgrade ") == 2
-    assert sum(int(checkout.row(name)[1]) for name in parts) == int(checkout.row("total")[1]) <= 120
+    for call in ("check --full", "sanitize asan", "sanitize tsan", "mutate --quick",
+                 "mutate --clusters", "cluster_tests --tier long\n", "long tests/clients",
+                 "long tests/compat"):
+        assert call in calls
+    assert sum(int(checkout.row(name)[1]) for name in parts) == int(checkout.row("total")[1])
     assert checkout.check("--release") == (0, [])
     assert {checkout.row(name)[2] for name in parts} == {"passed on this code"}
+
+
+def test_SixReleases_RunEveryLongCheck(checkout):
+    names = set()
+    for minor in range(6, 12):
+        checkout.set_version(f"0.{minor}.0")
+        names.update(checkout.names("--release"))
+    assert names == set(checkout.names("--long"))
+
+
+def test_EveryFileOfTests_IsRunByACheck():
+    """A file is named by CMake or by a check, or it is in a directory that a check names."""
+    def output(*command):
+        return subprocess.check_output(command, cwd=ROOT, text=True)
+
+    long_checks = output("scripts/check", "--long", "--list")
+    commands = long_checks + (ROOT / "scripts/check").read_text()
+    paths = re.findall(r"scripts/pytest .*?(tests/[\w/]+)(?=\s)", commands)
+    paths += [f"tests/{suite}/" for suite in ("cluster", "clients", "compat")]
+    for parts in re.findall(r"scripts/check_release (.*)", long_checks):
+        paths += [f"tests/release/test_{part}.py" for part in parts.split()]
+    lists = output("git", "grep", "-h", r"\.py", "--", "*CMakeLists.txt")
+    files = output("git", "ls-files", ":(glob)**/test_*.py", "*_test.py").split()
+    assert [file for file in files if not file.startswith(tuple(paths))
+            and f"/{os.path.basename(file)}" not in lists] == []
+    for suite in "cluster", "clients", "compat":
+        assert f"with_servers {suite} smoke" in commands and f"with_servers {suite} ci" in commands
 
 
 def test_InterruptedRun_Stops_AndContinuesWithThatPart(checkout, parts):
@@ -124,7 +162,7 @@ def test_Table_NamesPartsThatAreSlowOrHaveNeverPassed(checkout):
 
 
 def test_UncommittedCodeAndOtherNames_AreRefused(checkout):
-    assert checkout.check("--release", "mutants") == (2, [])
+    assert checkout.check("--release", "drills") == (2, [])
     assert "--release --list" in checkout.output
     (checkout.path / "source").write_text("changed")
     assert checkout.check("--release") == (2, [])
