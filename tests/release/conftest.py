@@ -61,3 +61,61 @@ def smoke_tests(binaries):
     return lambda: subprocess.run(
         [CHECKOUT / "scripts/cluster_tests", "--tier", "smoke"], check=True,
         stdin=subprocess.DEVNULL, env={**os.environ, "MULTIRAFT_BIN_DIR": str(binaries)})
+
+
+@pytest.fixture
+def debian12(folder):
+    return Root.cached("bookworm").copy(folder / "root")
+
+
+class Image:
+    """The result of the Containerfile's instructions. A root of debootstrap stands for its base."""
+
+    def __init__(self, context, path):
+        self.environment = {}
+        text = (CHECKOUT / "packaging/container/Containerfile").read_text().replace("\\\n", "")
+        for instruction, rest in re.findall(r"(?m)^([^#\s]+) (.*)", text):
+            if instruction == "FROM":
+                assert rest == "debian:12-slim"
+                self.root = Root.cached("bookworm").copy(path)
+            elif instruction == "COPY":
+                pattern, target = rest.split()
+                run("cp", *context.glob(pattern), path / target.lstrip("/"))
+            elif instruction == "RUN":
+                sandbox = Sandbox(environment=self.environment, network="host")
+                run(*self.root.command(["sh", "-c", rest], sandbox))
+            elif instruction == "ENV":
+                self.environment |= dict(word.split("=", 1) for word in shlex.split(rest))
+            elif instruction == "USER":
+                self.user = rest
+            elif instruction == "CMD":
+                self.words = re.findall(r'"(.*?)"', rest)
+            else:
+                assert instruction == "EXPOSE"
+
+    def command(self, words=None, environment=(), **sandbox):
+        environment = self.environment | dict(environment)
+        return self.root.command(words or self.words, Sandbox(
+            environment=environment, user=self.user, read_only=True, **sandbox))
+
+
+@pytest.fixture(scope="session")
+def image(packages, session_folder):
+    return Image(packages, session_folder / "image")
+
+
+@pytest.fixture(scope="session")
+def tool():
+    """Gives the path of a program of Compose."""
+    prefix = CACHE / "compose"
+
+    def find(name):
+        if not (prefix / "bin" / name).exists():
+            if found := shutil.which(name):
+                return found
+            assert shutil.which("micromamba"), f"install {name}, or micromamba to get it"
+            run("micromamba", "create", "--yes", "--prefix", prefix, "--override-channels",
+                "--channel", "conda-forge", "docker-compose")
+        return prefix / "bin" / name
+
+    return find

@@ -10,11 +10,14 @@ add_test(NAME release_checks_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -
                                           ${CMAKE_CURRENT_SOURCE_DIR}/release_checks_test.py)
 add_test(NAME long_record_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                        ${CMAKE_CURRENT_SOURCE_DIR}/long_record_test.py)
+add_test(NAME rotation_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                    ${CMAKE_CURRENT_SOURCE_DIR}/rotation_test.py)
 add_test(NAME tiers_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                  ${CMAKE_CURRENT_SOURCE_DIR}/tiers_test.py)
 add_test(NAME unless_passed_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                          ${CMAKE_CURRENT_SOURCE_DIR}/unless_passed_test.py)
-set_tests_properties(tiers_test unless_passed_test PROPERTIES LABELS ci)
+set_tests_properties(release_checks_test rotation_test tiers_test unless_passed_test
+                     PROPERTIES LABELS ci)
 
 mr_binary(skipping_sample SOURCES skipping_test.cc DEPS GTest::gtest_main)
 add_test(NAME skipped_tests_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider

@@ -14,7 +14,8 @@ SLOW = (*(f"scripts/{name}" for name in ("sanitize", "fuzz", "drill", "check_rel
                                          "cluster_tests", "pytest", "crash_test", "torture")),
         *(f"build/release/bin/{name}" for name in ("multiraft_sim", "backup_sim", "raft_sim",
                                                    "merge_sim", "lost_majority_test")),
-        "tests/compat/dry_run", "tests/etcd/kubernetes", "tools/ctest", "scripts/build_released")
+        "tests/compat/dry_run", "tests/compat/upgrade",
+        "tests/etcd/kubernetes", "tools/ctest", "scripts/build_released")
 # The signal goes to the whole process group, as that of Ctrl-C does, and is handled as by pytest.
 STUB = """#!/bin/bash
 call="${0##*/} $*"
