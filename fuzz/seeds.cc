@@ -458,8 +458,6 @@ void meta_seeds() {
   cluster::NodeLoad load;
   load.labels = "zone=a";
   load.ranges.resize(1);
-  put(kCorpus, "node_load", 9, cluster::encode(load).view());
-  load.has_footprints = true;
   put(kCorpus, "node_footprints", 9, cluster::encode(load).view());
   cluster::RangeStats stats;
   stats.footprint = Footprint{0, 2, 3, 4};

@@ -7,13 +7,11 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "base/call_operations.h"
 
 namespace multiraft::admission {
 
 struct PaceNotice {
-  /// The first byte of the payload, a request of kind kAdmin.
-  static constexpr uint8_t kTag = 0xf6;
-
   /// For each flow; see WritePacer. 0 ends the limit.
   uint64_t flow_bytes_per_second = 0;
   /// The limit applies only to large writes.
@@ -23,13 +21,13 @@ struct PaceNotice {
 };
 
 inline bool is_pace_notice(std::string_view payload) {
-  return payload.starts_with(static_cast<char>(PaceNotice::kTag));
+  return has_operation(payload, admin_operation::kPaceNotice);
 }
 
 inline std::string encode(const PaceNotice& notice) {
   std::string bytes;
   ByteWriter out(bytes);
-  out.u8(PaceNotice::kTag);
+  out.u8(admin_operation::kPaceNotice);
   out.u64(notice.flow_bytes_per_second);
   out.u8(notice.spares_small_writes ? 1 : 0);
   return bytes;
@@ -38,10 +36,10 @@ inline std::string encode(const PaceNotice& notice) {
 /// Trusts no byte. Ignores fields that a newer release has added at the end.
 inline std::optional<PaceNotice> decode_pace_notice(std::string_view bytes) {
   ByteReader in(bytes);
-  const uint8_t tag = in.u8();
+  const uint8_t operation = in.u8();
   const uint64_t rate = in.u64();
   const uint8_t flag = in.u8();
-  if (in.failed() || tag != PaceNotice::kTag || flag > 1) return std::nullopt;
+  if (in.failed() || operation != admin_operation::kPaceNotice || flag > 1) return std::nullopt;
   return PaceNotice{rate, flag == 1};
 }
 

@@ -1,5 +1,5 @@
 mr_module(base
-  PUBLIC assert.h backoff.h bytes.h cluster_version.h commit.h counter.h coverage.h crc32c.h
+  PUBLIC assert.h backoff.h bytes.h call_operations.h cluster_version.h commit.h counter.h coverage.h crc32c.h
          drain_pace.h feature.h field_codec.h footprint.h
          histogram.h latency_buckets.h lifetime.h limits.h memory_budget.h mutex.h prng.h
          progress.h returned_rights.h small_limits.h span.h span_index.h typed_duration.h

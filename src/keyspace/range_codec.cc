@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/call_operations.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
@@ -27,14 +28,6 @@ constexpr size_t kCursorBytesMax = limits::kKeyBytesMax + 1;
 constexpr int64_t kAnyStaleness = -1;
 /// Enough for the fields around a command or a value, with borders of usual length.
 constexpr size_t kUsualHeadBytes = 128;
-/// Begins a request that has an envelope. No kind of request or question has this number.
-constexpr uint8_t kEnvelopeOperation = 25;
-/// Precedes the envelope of a read at a snapshot, and is followed by the snapshot's number.
-constexpr uint8_t kSnapshotOperation = 28;
-/// Precedes the envelope of a commit, and is followed by the id of its reservation.
-constexpr uint8_t kReservationOperation = 37;
-/// Precedes the envelope of a request for changes, and is followed by its mode and its feeds.
-constexpr uint8_t kFeedsOperation = 40;
 /// Precedes the envelope of a scan, and is followed by the token of a write fence.
 constexpr uint8_t kFenceTokenOperation = 49;
 constexpr size_t kTenantBytesMax = 256;
@@ -73,7 +66,7 @@ void option_fields(Io& io, T& options) {
   }
 }
 
-/// What cluster version 4 adds to a request. It comes before the kind, and only if it is needed.
+/// It comes before the kind of a request, and is left out if it is empty.
 struct Envelope {
   GroupId group;
   std::string_view tenant;
@@ -336,13 +329,14 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
   FieldEncoder io(out);
   const kv::Stamp stamp = request.stamp.value_or(kv::Stamp());
   const Envelope envelope{request.group, tenant, stamp.first_attempt, stamp.fingerprint};
-  if (reservation != 0 && takes_reservation(request.kind)) io(kReservationOperation, reservation);
-  if (request.options.snapshot != 0) io(kSnapshotOperation, request.options.snapshot);
+  if (reservation != 0 && takes_reservation(request.kind))
+    io(keys_operation::kReservationPrefix, reservation);
+  if (request.options.snapshot != 0) io(keys_operation::kSnapshotPrefix, request.options.snapshot);
   if (request.changes.names_feeds())
-    io(kFeedsOperation, request.changes.mode, request.changes.feeds);
+    io(keys_operation::kFeedsPrefix, request.changes.mode, request.changes.feeds);
   if (request.span.fence_token != 0) io(kFenceTokenOperation, request.span.fence_token);
   if (!envelope.is_empty()) {
-    io(kEnvelopeOperation);
+    io(keys_operation::kEnvelopePrefix);
     envelope_fields(io, envelope);
   }
   io(request.kind);
@@ -359,15 +353,15 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   Envelope envelope;
   uint8_t operation = in.u8();
   uint64_t reservation = 0;
-  if (operation == kReservationOperation) {
+  if (operation == keys_operation::kReservationPrefix) {
     io(reservation, operation);
     io.require(reservation != 0 && reservation <= service::Reservation::kIdMax);
   }
-  if (operation == kSnapshotOperation) {
+  if (operation == keys_operation::kSnapshotPrefix) {
     io(request.options.snapshot, operation);
     io.require(request.options.snapshot != 0);
   }
-  if (operation == kFeedsOperation) {
+  if (operation == keys_operation::kFeedsPrefix) {
     io(request.changes.mode, request.changes.feeds, operation);
     io.require(request.changes.names_feeds());
   }
@@ -375,7 +369,7 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
     io(request.span.fence_token, operation);
     io.require(request.span.fence_token != 0);
   }
-  if (operation == kEnvelopeOperation) {
+  if (operation == keys_operation::kEnvelopePrefix) {
     envelope_fields(io, envelope);
     operation = in.u8();
   }

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <variant>
 
+#include "base/call_operations.h"
 #include "kv/command.h"
 #include "kv/counter.h"
 #include "service/history/range_history.h"
@@ -46,22 +47,31 @@ struct Routed : service::Reply<T> {
 /// span of keys is executed only as far as that range reaches. An explicit group is named, and is
 /// treated as a range that has all keys.
 struct RangeRequest {
-  /// The numbers are sent between nodes.
   enum class Kind : uint8_t {
-    kWrite = 1,        ///< `command`, a put or a delete of `key`.
-    kTransaction = 2,  ///< Made by transaction_request().
-    kRead = 3,         ///< `key`, with `options`.
-    kScan = 4,         ///< `span`, with `options`: one page, or a count.
-    kErase = 5,        ///< The keys of `span`, with `token`.
-    kSplit = 6,        ///< Makes `key` a border.
-    kStep = 22,  ///< `command`, a step of a transaction across ranges, for the range of `key`.
+    /// `command`, a put or a delete of `key`.
+    kWrite = keys_operation::kWrite,
+    /// Made by transaction_request().
+    kTransaction = keys_operation::kTransaction,
+    /// `key`, with `options`.
+    kRead = keys_operation::kRead,
+    /// `span`, with `options`: one page, or a count.
+    kScan = keys_operation::kScan,
+    /// The keys of `span`, with `token`.
+    kErase = keys_operation::kErase,
+    /// Makes `key` a border.
+    kSplit = keys_operation::kSplit,
+    /// `command`, a step of a transaction across ranges, for the range of `key`.
+    kStep = keys_operation::kStep,
     // -- These need Feature::kPins, and so does ReadOptions::snapshot.
-    kPin = 26,      ///< `command`, a kv::PinCommand, for the keys of `span`.
-    kChanges = 27,  ///< `span`, with `changes` and `options`: one page from the saved rows.
-    kPart = 36,     ///< `part`, for the range of `key`. It needs Feature::kLockFreeReads.
+    /// `command`, a kv::PinCommand, for the keys of `span`.
+    kPin = keys_operation::kPin,
+    /// `span`, with `changes` and `options`: one page from the saved rows.
+    kChanges = keys_operation::kChanges,
+    /// `part`, for the range of `key`. It needs Feature::kLockFreeReads.
+    kPart = keys_operation::kPart,
     /// `command`, a kv::FenceCommand, for the keys of `span`. It needs Feature::kWriteFences, and
     /// so does ScanQuery::fence_token.
-    kFence = 48,
+    kFence = keys_operation::kFence,
   };
   Kind kind = Kind::kRead;
   std::string key{};

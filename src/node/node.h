@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/call_operations.h"
 #include "cluster/controller.h"
 #include "env/env.h"
 #include "host/node_host.h"
@@ -63,7 +64,7 @@ struct ReplicaEvents {
 };
 
 /// The admin request with which a node asks another for its state_dir::EpochRecord.
-inline constexpr std::string_view kEpochQuery = "\xf7";
+inline constexpr std::string_view kEpochQuery = kBareRequest<admin_operation::kEpochRecord>;
 
 struct NodeOptions {
   NodeId id;

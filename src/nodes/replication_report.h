@@ -13,14 +13,17 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_operations.h"
 #include "multiraft/types.h"
 
 namespace multiraft::nodes {
 
 // Payloads of requests of kind kAdmin, for nodes whose SelfReport has a replication_revision.
-inline constexpr std::string_view kReplicationQuery = "\xf4";
+inline constexpr std::string_view kReplicationQuery =
+    kBareRequest<admin_operation::kReplicationReport>;
 /// The node inspects its replicas again before it responds.
-inline constexpr std::string_view kFreshReplicationQuery = "\xf5";
+inline constexpr std::string_view kFreshReplicationQuery =
+    kBareRequest<admin_operation::kFreshReplicationReport>;
 
 enum class CopyState : uint8_t {
   kCurrent,  ///< It responds to its leader, and has what was committed a few seconds ago.

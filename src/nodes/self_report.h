@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_operations.h"
 #include "multiraft/types.h"
 #include "nodes/cut_report.h"
 #include "nodes/history_report.h"
@@ -16,7 +17,7 @@
 namespace multiraft::nodes {
 
 /// The whole payload of the question, a request of kind kAdmin.
-inline constexpr std::string_view kSelfReportQuery = "\xf3";
+inline constexpr std::string_view kSelfReportQuery = kBareRequest<admin_operation::kSelfReport>;
 
 /// Whether a replica has keys or has had any. kUnknown: the node has no replica, or cannot tell.
 enum class GroupUsage : uint8_t { kUnknown, kUnused, kUsed };

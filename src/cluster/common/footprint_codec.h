@@ -1,6 +1,5 @@
 #pragma once
-// Footprints in messages between nodes (docs/formats/meta.md). They follow the fields that nodes of
-// 0.4.0 know, and these nodes refuse a message that has them.
+// Footprints in messages between nodes (docs/formats/meta.md).
 
 #include <algorithm>
 #include <cstdint>

@@ -1,5 +1,6 @@
 #include "cluster/common/messages.h"
 
+#include "base/call_operations.h"
 #include "base/field_codec.h"
 #include "cluster/common/footprint_codec.h"
 #include "registry/key_table.h"
@@ -7,7 +8,7 @@
 namespace multiraft::cluster {
 namespace {
 
-constexpr uint8_t kVersion = 1;
+constexpr uint8_t kVersion = admin_operation::kMembership;
 
 template <class Io>
 struct AdminFields {

@@ -235,7 +235,8 @@ TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
             "080000000000000009000000000000000a00000000000000"
             "010000000b00000000000000"
             "0c00000000000000"
-            "0d000000");
+            "0d000000"
+            "0000000000000000000000000000000000000000");
   EXPECT_EQ(hex(encode(*decode_node_load(encode(load)))), hex(encode(load)));
   expect_exact(encode(load), decode_node_load);
   load.cpu_percent = 101;
@@ -245,26 +246,23 @@ TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
   EXPECT_FALSE(decode_node_load(encode(load)));
 }
 
-TEST(Messages, Footprints_FollowTheFieldsOfOlderNodes) {
+TEST(Messages, Footprints_FollowTheOtherFields) {
   const std::string footprint =
       "02000000000000000300000000000000"
       "04000000";
   RangeStats stats;
   stats.size_bytes = 1;
-  const std::string older_stats = hex(encode(stats));
+  const std::string bare_stats = hex(encode(stats));
   stats.footprint = Footprint{1, 2, 3, 4};
-  EXPECT_EQ(hex(encode(stats)), older_stats + footprint);
+  EXPECT_EQ(hex(encode(stats)), bare_stats + footprint);
   EXPECT_EQ(*decode_range_stats(encode(stats)), stats);
   stats.footprint->history_bytes = UINT64_MAX;
   EXPECT_FALSE(decode_range_stats(encode(stats)));
 
   NodeLoad load;
   load.ranges.assign(2, {GroupId(7), true, 1, 0, 0, {}, {1, 2, 3, 4}});
-  const std::string older_load = hex(encode(load));
-  EXPECT_EQ(decode_node_load(encode(load))->ranges[1].footprint, Footprint());
-  load.has_footprints = true;
   const SharedBytes bytes = encode(load);
-  EXPECT_EQ(hex(bytes), older_load + footprint + footprint);
+  EXPECT_TRUE(hex(bytes).ends_with(footprint + footprint));
   EXPECT_EQ(decode_node_load(bytes)->ranges[1].footprint, load.ranges[1].footprint);
   EXPECT_FALSE(decode_node_load(bytes.view().substr(0, bytes.size() - footprint.size() / 2)));
 }

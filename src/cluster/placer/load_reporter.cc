@@ -54,7 +54,6 @@ NodeLoad LoadReporter::describe_node() const {
   load.disk_low = context_.host.disk().low();
   load.stalled = context_.host.disk_stalled_ns() || context_.host.engine_stalled_ns();
   load.sync_us_p99 = sync_us_p99_;
-  load.has_footprints = true;
   if (options_.describe) options_.describe(load);
   return load;
 }

@@ -31,8 +31,6 @@ void fields(Io& io, M& m) {
   io(m.uuid, m.labels, m.disk_total_bytes, m.disk_free_bytes, m.store_bytes, m.sync_us_p99,
      m.stalled, m.disk_low, m.stopping, m.ranges, m.next, m.cpu_percent);
   io.require(m.cpu_percent <= 100);
-  if constexpr (Io::kDecodes) m.has_footprints = io.in.remaining() > 0;
-  if (!m.has_footprints) return;
   for (auto& range : m.ranges) footprint_fields(io, range.footprint, range.size_bytes);
 }
 

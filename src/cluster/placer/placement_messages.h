@@ -51,7 +51,7 @@ struct LedRange {
   uint64_t ops_per_s = 0;
   uint64_t bytes_per_s = 0;
   std::vector<NodeId> lagging;  ///< Members that could not take over now.
-  Footprint footprint = {};     ///< Only with NodeLoad::has_footprints. Its data is `size_bytes`.
+  Footprint footprint = {};     ///< Its data is `size_bytes`.
 
   static constexpr size_t kEncodedBytesMin = 37;
 };
@@ -70,7 +70,6 @@ struct NodeLoad {
   std::vector<LedRange> ranges;
   GroupId next;  ///< LoadQuery::from for the remaining ranges; 0: there are none.
   uint32_t cpu_percent = 0;
-  bool has_footprints = false;  ///< Needs cluster version 6.
 };
 
 struct PlacedNode {

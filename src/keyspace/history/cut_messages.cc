@@ -17,11 +17,11 @@ void fields(Io& io, T& range) {
   io(range.id, range.leads, range.version, range.since);
 }
 
-/// A request has the older form whenever that can express it.
+/// Nodes of 0.5.0 refuse the longer form if the shorter one can express the request.
 static uint8_t operation_of(const CutRequest& request) {
   const bool is_winning =
       request.is_backup || request.grace_ns != 0 || request.hold_ns > keyspace::kHoldNsMax;
-  return is_winning ? keyspace::kWinningCutOperation : keyspace::kCutOperation;
+  return is_winning ? keys_operation::kWinningCut : keys_operation::kCut;
 }
 
 template <class Io, MaybeConst<CutRequest> T>
@@ -29,7 +29,7 @@ void fields(Io& io, T& request) {
   uint8_t operation = operation_of(request);
   io(operation, request.stage, request.attempt, request.start, request.end, request.tenant,
      request.is_checkpoint, request.hold_ns, request.feed, request.ranges);
-  if (operation == keyspace::kWinningCutOperation) io(request.is_backup, request.grace_ns);
+  if (operation == keys_operation::kWinningCut) io(request.is_backup, request.grace_ns);
   io.require(operation == operation_of(request));
   for (const int64_t ns : {request.hold_ns, request.grace_ns}) {
     io.require(ns >= 0 && ns <= keyspace::kWinningStageNsMax);

@@ -7,22 +7,20 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_operations.h"
 #include "multiraft/bytes.h"
 #include "service/history/range_history.h"
 
 namespace multiraft::keyspace {
 
-/// The first byte of a request.
-inline constexpr uint8_t kCutOperation = 29;
-/// The longest stage of such a request.
+/// The longest stage that keys_operation::kCut can express.
 inline constexpr int64_t kHoldNsMax = 2 * env::kSecond;
-/// The first byte of a request that needs Feature::kWinningCuts, and its longest stage.
-inline constexpr uint8_t kWinningCutOperation = 44;
+/// The longest stage of keys_operation::kWinningCut.
 inline constexpr int64_t kWinningStageNsMax = 8 * env::kSecond;
 
 inline bool is_cut_request(std::string_view request) {
-  return request.starts_with(static_cast<char>(kCutOperation)) ||
-         request.starts_with(static_cast<char>(kWinningCutOperation));
+  return has_operation(request, keys_operation::kCut) ||
+         has_operation(request, keys_operation::kWinningCut);
 }
 
 SharedBytes encode_cut_request(const service::CutRequest& request);

@@ -153,8 +153,8 @@ TEST(SnapshotId, Text_IsFixed_AndHasOneForm) {
   EXPECT_FALSE(parse_snapshot_id(""));
 }
 
-TEST(ExtendedPoll, CarriesReportedPartsAndExpiryTimes) {
-  const SharedBytes poll = encode_poll({1, 2, 3, {}, {}, true, {7}});
+TEST(Poll, CarriesReportedPartsAndExpiryTimes) {
+  const SharedBytes poll = encode_poll({1, 2, 3, {}, {}, {7}});
   EXPECT_TRUE(is_poll(poll));
   EXPECT_EQ(decode_poll(poll).value_or(Poll()).reported, std::vector<PartId>{7});
   const kv::Change change{kv::Revision(9), "k", "v", false, kv::Revision(8), kv::WallTime(5)};

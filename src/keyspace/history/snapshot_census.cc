@@ -116,14 +116,15 @@ void serve_census(RangeCaller& ranges, const SharedBytes& request,
 }
 
 std::string encode_census_query(const CensusQuery& query) {
-  return encode_fields(kCensusOperation, query.start, query.end, query.number, query.wants_parts);
+  return encode_fields(keys_operation::kCensus, query.start, query.end, query.number,
+                       query.wants_parts);
 }
 
 std::optional<CensusQuery> decode_census_query(std::string_view bytes) {
   uint8_t operation = 0;
   CensusQuery query;
   if (!decode_fields(bytes, operation, query.start, query.end, query.number, query.wants_parts) ||
-      operation != kCensusOperation) {
+      operation != keys_operation::kCensus) {
     return std::nullopt;
   }
   return query;

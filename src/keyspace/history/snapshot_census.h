@@ -9,12 +9,12 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_operations.h"
 #include "keyspace/history/cut_round.h"
 #include "kv/pins/pin.h"
 
 namespace multiraft::keyspace {
 
-inline constexpr uint8_t kCensusOperation = 45;
 /// Their bounds may have 8 KiB each.
 inline constexpr size_t kCensusSnapshotsMax = 256;
 
@@ -40,7 +40,7 @@ struct Census {
 void take_census(RangeCaller& ranges, CensusQuery query, Callback<void(Census)> done);
 
 inline bool is_census_query(std::string_view request) {
-  return request.starts_with(static_cast<char>(kCensusOperation));
+  return has_operation(request, keys_operation::kCensus);
 }
 void serve_census(RangeCaller& ranges, const SharedBytes& request,
                   Callback<void(Result<SharedBytes>)> done);

@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/call_operations.h"
 #include "base/field_codec.h"
 
 namespace multiraft::keyspace {
 namespace {
 
-/// They share their numbers with RangeRequest::Kind. A u64 follows.
-constexpr uint8_t kIsRunningQuestion = 23;
-constexpr uint8_t kLocksQuestion = 24;
 constexpr int64_t kQuestionTimeoutNs = env::kSecond;
 
 void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t about,
@@ -46,7 +44,7 @@ std::string encode_lock_report(const kv::TxnRows& rows, kv::WallTime now) {
 
 void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
                     Callback<void(bool)> done) {
-  ask_question(ranges, coordinator.node, kIsRunningQuestion, coordinator.attempt,
+  ask_question(ranges, coordinator.node, keys_operation::kIsRunning, coordinator.attempt,
                [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
                  done(answer && answer->view() == "\x01");
                });
@@ -66,12 +64,12 @@ void Router::locks(const Caller& caller, GroupId range, NodeId node,
     }
     done(std::move(report));
   };
-  ask_question(*ranges_, node, kLocksQuestion, range.value, std::move(answered));
+  ask_question(*ranges_, node, keys_operation::kLocks, range.value, std::move(answered));
 }
 
 bool is_question(std::string_view request) {
-  return request.starts_with(static_cast<char>(kIsRunningQuestion)) ||
-         request.starts_with(static_cast<char>(kLocksQuestion));
+  return has_operation(request, keys_operation::kIsRunning) ||
+         has_operation(request, keys_operation::kLocks);
 }
 
 Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now,
@@ -81,7 +79,7 @@ Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now
   if (!decode_fields(request, question, about)) {
     return Status(StatusCode::kInvalidArgument, "a malformed question");
   }
-  if (question == kIsRunningQuestion) {
+  if (question == keys_operation::kIsRunning) {
     return SharedBytes::copy_of(encode_fields(transactions.is_running(about)));
   }
   std::string report = encode_lock_report({}, now);

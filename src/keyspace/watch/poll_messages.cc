@@ -1,5 +1,6 @@
 #include "keyspace/watch/poll_messages.h"
 
+#include "base/call_operations.h"
 #include "base/field_codec.h"
 
 namespace multiraft::keyspace {
@@ -38,11 +39,12 @@ void fields(Io& io, T& part) {
 
 template <class Io, MaybeConst<Poll> T>
 void fields(Io& io, T& poll) {
-  uint8_t operation = poll.is_extended ? kExtendedPollOperation : kPollOperation;
+  uint8_t operation = keys_operation::kPoll;
   io(operation, poll.session, poll.sequence, poll.bytes_max, poll.removed, poll.added);
-  if constexpr (Io::kDecodes) poll.is_extended = operation == kExtendedPollOperation;
-  if (poll.is_extended) io(poll.reported);
-  io.require(poll.is_extended || operation == kPollOperation);
+  // Nodes of 0.5.0 end their sessions with the short form.
+  if (operation == keys_operation::kShortPoll) return;
+  io(poll.reported);
+  io.require(operation == keys_operation::kPoll);
 }
 
 template <class Io, MaybeConst<PartUpdate> T>
@@ -57,8 +59,8 @@ void fields(Io& io, T& part) {
 }
 
 bool is_poll(std::string_view request) {
-  return request.starts_with(static_cast<char>(kPollOperation)) ||
-         request.starts_with(static_cast<char>(kExtendedPollOperation));
+  return has_operation(request, keys_operation::kPoll) ||
+         has_operation(request, keys_operation::kShortPoll);
 }
 
 SharedBytes encode_poll(const Poll& poll) { return SharedBytes::copy_of(encode_fields(poll)); }

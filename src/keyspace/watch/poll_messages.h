@@ -11,11 +11,6 @@
 
 namespace multiraft::keyspace {
 
-/// The first byte of a request. Lower ones belong to the router.
-inline constexpr uint8_t kPollOperation = 16;
-/// Takes its place in a poll that is extended.
-inline constexpr uint8_t kExtendedPollOperation = 30;
-
 /// Changes the parts of a session, and asks for their updates.
 struct Poll {
   uint64_t session = 0;
@@ -24,8 +19,6 @@ struct Poll {
   uint32_t bytes_max = 0;  ///< As for PartSource::next().
   std::vector<PartId> removed;
   std::vector<PartRequest> added;
-  /// Needs Feature::kPins. The poll has the next field, and its changes have expiry times.
-  bool is_extended = false;
   std::vector<PartId> reported{};  ///< See PartSource::report_position().
 };
 

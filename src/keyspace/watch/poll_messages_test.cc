@@ -21,7 +21,7 @@ TEST(PollMessages, Poll_HasTheDocumentedBytes_AndNoPrefixOfItDecodes) {
   const SharedBytes bytes =
       encode_poll({7, 2, 256, {3}, {{4, GroupId(9), "a", "", kv::Revision(5)}}});
   EXPECT_EQ(poll_hex(bytes.view()),
-            "10"
+            "1e"
             "0700000000000000"
             "0200000000000000"
             "00010000"
@@ -33,12 +33,19 @@ TEST(PollMessages, Poll_HasTheDocumentedBytes_AndNoPrefixOfItDecodes) {
             "0100000061"
             "00000000"
             "01"
-            "0500000000000000");
+            "0500000000000000"
+            "00000000");
   EXPECT_EQ(encode_poll(decode_poll(bytes.view()).value_or(Poll())).view(), bytes.view());
   for (size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(decode_poll(bytes.view().substr(0, size))) << size;
   }
   EXPECT_FALSE(decode_poll(encode_poll({7, 2, 0, {}, {{4, GroupId(), "", "", {}}}}).view()));
+}
+
+TEST(PollMessages, EndOfASession_AsVersion050SendsIt_IsAccepted) {
+  const std::string bytes = "\x10\x07" + std::string(7 + 8 + 4 + 4 + 4, '\0');
+  EXPECT_TRUE(is_poll(bytes));
+  EXPECT_EQ(encode_poll(decode_poll(bytes).value_or(Poll())), encode_poll({7, 0, 0, {}, {}}));
 }
 
 TEST(PollMessages, Updates_HaveTheDocumentedBytes_AndNoPrefixOfItDecodes) {

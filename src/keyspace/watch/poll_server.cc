@@ -44,7 +44,6 @@ class PollServer::Session {
     for (const PartId id : poll.removed) parts_.remove(id);
     for (PartRequest& part : poll.added) parts_.add(std::move(part));
     for (const PartId id : poll.reported) parts_.report_position(id);
-    is_extended_ = poll.is_extended;
     look_soon();
   }
 
@@ -94,11 +93,6 @@ class PollServer::Session {
       answer(session_has_ended());
       return {};
     }
-    if (!is_extended_) {
-      for (PartUpdate& part : updates_.parts) {
-        for (kv::Change& change : part.changes) change.expires_at = {};
-      }
-    }
     SharedBytes encoded = encode_updates(std::exchange(updates_, {}).parts);
     answer(encoded);
     if (encoded.size() >= AnswerPacer::kPacedBytesMin) {
@@ -135,7 +129,6 @@ class PollServer::Session {
   LocalParts parts_;
   uint64_t sequence_ = 0;
   size_t bytes_max_ = 0;
-  bool is_extended_ = false;
   Done waiting_;
   WatchUpdates updates_;     ///< Read from the parts, and not sent yet.
   bool is_paced_ = false;    ///< They wait for the pacer.

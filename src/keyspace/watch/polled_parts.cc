@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/feature.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
 #include "keyspace/watch/poll_messages.h"
@@ -75,7 +74,6 @@ void PolledParts::poll(size_t bytes_max) {
   }
   const uint32_t poll_bytes = reserved_ ? kPollBytes : kUnreservedPollBytes;
   Poll poll{session_, ++sent_, asks_for_changes_ ? poll_bytes : 0, std::exchange(removed_, {}), {}};
-  poll.is_extended = has_feature(hub_.peers.cluster_version(), Feature::kPins);
   poll.reported.assign(reported_.begin(), reported_.end());
   reported_.clear();
   for (; !added_.empty() && poll.added.size() < limit_of("parts per poll", kAddedPerPollMax);

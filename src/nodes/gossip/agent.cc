@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/call_operations.h"
 #include "base/coverage.h"
 
 namespace multiraft::nodes::gossip {
@@ -18,8 +19,8 @@ constexpr int64_t kWatchNs = 30 * env::kSecond;
 constexpr uint64_t kVouchedSuspicious = 5;
 
 // The first byte of a payload between agents.
-constexpr char kDigest = '\xf1';
-constexpr char kDelta = '\xf2';
+constexpr char kDigest = kOperationByte<admin_operation::kGossipDigest>;
+constexpr char kDelta = kOperationByte<admin_operation::kGossipDelta>;
 
 SharedBytes payload_of(char kind, const std::string& body) {
   return SharedBytes::copy_of(std::string(1, kind) + body);
