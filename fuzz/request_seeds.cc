@@ -108,7 +108,7 @@ void keyspace_seeds() {
   const auto add = [&](const std::string& name, Kind kind, keyspace::RangeAnswer answer) {
     request.kind = kind;
     reply.result = std::move(answer);
-    put(kCorpus, name, 0, keyspace::encode_request(request));
+    put(kCorpus, name, 0, keyspace::encode_request(request).body);
     put(kCorpus, name + "_reply", static_cast<uint8_t>(kind), keyspace::encode_reply(reply));
   };
   request.command = kv::encode_put("key", "value", {{}, 60, "once"});
@@ -124,19 +124,19 @@ void keyspace_seeds() {
   request.kind = Kind::kErase;
   request.group = GroupId(7);
   request.stamp = kv::Stamp{kv::WallTime(1'000), 5};
-  put(kCorpus, "envelope", 0, keyspace::encode_request(request, "user:ada"));
+  put(kCorpus, "envelope", 0, keyspace::encode_request(request, "user:ada").body);
   request = {.kind = Kind::kWrite};
   request.command =
       kv::with_stamp(kv::encode_put("k", "v", {{}, 0, "once"}), {kv::WallTime(1'000)});
-  put(kCorpus, "stamped_write", 0, keyspace::encode_request(request));
+  put(kCorpus, "stamped_write", 0, keyspace::encode_request(request).body);
   request.kind = Kind::kStep;
   request.command = kv::encode_step({.id = {"a", kv::Revision(7)}});
-  put(kCorpus, "step", 0, keyspace::encode_request(request));
-  put(kCorpus, "reserved_step", 0, keyspace::encode_request(request, {}, 7));
+  put(kCorpus, "step", 0, keyspace::encode_request(request).body);
+  put(kCorpus, "reserved_step", 0, keyspace::encode_request(request, {}, 7).body);
   const service::PartRequest part{.selectors = {{"a"}, {"b", "c"}},
                                   .earlier = {GroupId(9), 1, kv::Revision(4), {3, 1}}};
   request = {.kind = Kind::kPart, .key = "a", .part = std::make_shared<service::PartRequest>(part)};
-  put(kCorpus, "part", 0, keyspace::encode_request(request));
+  put(kCorpus, "part", 0, keyspace::encode_request(request).body);
   service::PartAnswer rows;
   rows.part.rows = {{}, {{"b", kv::Revision(3), {}, 1, SharedBytes::copy_of("v")}}};
   reply.result = rows;

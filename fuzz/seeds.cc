@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/range_groups.h"
+#include "base/tagged_fields.h"
 #include "cluster/common/messages.h"
 #include "cluster/recovery/registry_restore.h"
 #include "cluster/recovery/set_aside_store.h"
@@ -247,6 +248,9 @@ void wire_seeds() {
   encoder.add(
       wire::Request{1, wire::RequestKind::kPropose, GroupId(5), kv::encode_put("key", "value")});
   encoder.add(wire::Response{1, StatusCode::kOk, SharedBytes::copy_of("answer")});
+  encoder.add(wire::Request{
+      2, wire::RequestKind::kKeys, {}, {}, 0, 0, 0, with_tagged({}, CallTag::kFenceToken, true)});
+  encoder.add(wire::Response{2, StatusCode::kOk, {}, 0, with_tagged({}, CallTag::kSilences, true)});
   encoder.add(wire::Durable{100});
   std::string batch;
   for (const std::string_view part : encoder.finish()) batch += part;

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/tagged_fields.h"
 #include "cluster/common/messages.h"
 #include "fuzz/input.h"
 #include "registry/command.h"
@@ -21,6 +22,12 @@ void expect_same(const Result<T>& decoded, std::string_view bytes) {
     return;
   }
   MR_ASSERT(cluster::encode(*decoded).view() == bytes);
+}
+
+void silences(std::string_view value) {
+  const SharedBytes tags = with_tagged_bytes({}, CallTag::kSilences, value);
+  const Result<cluster::Silences> decoded = cluster::decode_silences({{}, tags});
+  MR_ASSERT(!decoded || cluster::encode(*decoded).tags == tags);
 }
 
 void outcome(fuzz::Input& input) {
@@ -50,7 +57,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (kind == 3) expect_same(cluster::decode_verdict(bytes), bytes);
   if (kind == 4) expect_same(cluster::decode_uuid(bytes), bytes);
   if (kind == 7) expect_same(cluster::decode_registry_position(bytes), bytes);
-  if (kind == 7) expect_same(cluster::decode_silences(bytes), bytes);
+  if (kind == 7) silences(bytes.substr(0, kTagBlockBytesMax / 2));
   if (kind == 8) expect_same(cluster::decode_range_stats(bytes), bytes);
   if (kind == 9) expect_same(cluster::decode_node_load(bytes), bytes);
   if (kind == 10) expect_same(cluster::decode_placement_status(bytes), bytes);

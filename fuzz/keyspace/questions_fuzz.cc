@@ -29,8 +29,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     rows.locks.emplace(std::to_string(i), kv::Lock{holder, {}});
   }
   table->replace(std::move(rows));
-  const Result<SharedBytes> answer = keyspace::answer_question(node, kv::WallTime(5), bytes);
+  const Result<CallPayload> answer = keyspace::answer_question(node, kv::WallTime(5), bytes);
   MR_ASSERT(answer.is_ok() == (size == 1 + sizeof(uint64_t)));
-  MR_ASSERT(!answer || answer->size() == 1 || keyspace::decode_lock_report(*answer).is_ok());
+  MR_ASSERT(!answer || answer->body.size() == 1 ||
+            keyspace::decode_lock_report(answer->body).is_ok());
   return 0;
 }

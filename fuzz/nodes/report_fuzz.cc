@@ -26,9 +26,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto notice = admission::decode_pace_notice(bytes)) {
     MR_ASSERT(bytes.starts_with(admission::encode(*notice)));
   }
-  const auto report = nodes::decode_self_report(bytes);
+  const auto report = nodes::decode_self_report(SharedBytes::copy_of(bytes));
   if (!report) return 0;
-  MR_ASSERT(bytes.starts_with(nodes::encode(*report)));
+  const CallPayload encoded = nodes::encode(*report);
+  MR_ASSERT(encoded.body.view().starts_with(bytes));
+  MR_ASSERT(nodes::decode_self_report(encoded) == report);
   const StillClock own;
   nodes::ClusterClock clock(own);
   clock.sample(NodeId(2), *report, env::kSecond);

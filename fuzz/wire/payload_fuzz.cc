@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "wire/batch.h"
+#include "wire/call_tags.h"
 #include "wire/handshake.h"
 #include "wire/snapshot_frames.h"
 
@@ -40,6 +41,14 @@ void chunk(std::string_view payload) {
   expect_same(wire::encode_head(decoded) + std::string(decoded.data), payload);
 }
 
+/// Whatever block the reader has accepted must be safe to check and to drop.
+void tagged_fields(SharedBytes tags) {
+  const bool is_known = wire::check_required_tags(tags).is_ok();
+  const bool is_optional = wire::fit_request_tags(tags, 0).is_ok();
+  MR_ASSERT(is_known || !is_optional);
+  MR_ASSERT(is_optional == tags.empty());
+}
+
 void batch(std::string_view payload) {
   using Item = wire::BatchReader::Item;
   wire::BatchReader reader(SharedBytes::copy_of(payload));
@@ -53,7 +62,9 @@ void batch(std::string_view payload) {
     if (item == Item::kEnd) break;
     if (item == Item::kMessage) encoder.add(reader.message());
     if (item == Item::kRequest) encoder.add(reader.request());
+    if (item == Item::kRequest) tagged_fields(reader.request().tags);
     if (item == Item::kResponse) encoder.add(reader.response());
+    if (item == Item::kResponse) wire::fit_response_tags(reader.response().tags, 0);
     if (item == Item::kPulse) encoder.add(reader.pulse());
     if (item == Item::kDurable) encoder.add(reader.durable());
   }

@@ -40,16 +40,16 @@ void PaceExchange::announce(const PaceNotice& notice) {
   const SharedBytes request = SharedBytes::copy_of(encode(notice));
   for (const NodeId node : peers) {
     if (!asked_.insert(node).second) continue;
-    hooks_.ask(node, request, if_alive(lifetime_, [this, node](const Result<SharedBytes>& reply) {
+    hooks_.ask(node, request, if_alive(lifetime_, [this, node](const Result<CallPayload>& reply) {
                  asked_.erase(node);
-                 ByteReader in(reply ? reply->view() : std::string_view());
+                 ByteReader in(reply ? reply->body.view() : std::string_view());
                  const uint64_t flows = in.u64();
                  busy_flows_[node] = in.failed() ? 0 : flows;
                }));
   }
 }
 
-Result<SharedBytes> PaceExchange::serve(NodeId from, std::string_view request) {
+Result<CallPayload> PaceExchange::serve(NodeId from, std::string_view request) {
   const std::optional<PaceNotice> notice = decode_pace_notice(request);
   if (!notice || !from || from == self_) {
     return Status(StatusCode::kInvalidArgument,
@@ -57,7 +57,7 @@ Result<SharedBytes> PaceExchange::serve(NodeId from, std::string_view request) {
   }
   std::string response;
   ByteWriter(response).u64(pacer_.on_notice(from, *notice));
-  return SharedBytes::copy_of(response);
+  return CallPayload(SharedBytes::copy_of(response));
 }
 
 }  // namespace multiraft::admission

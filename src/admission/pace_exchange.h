@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "admission/write_pacer.h"
+#include "base/call_payload.h"
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
@@ -40,7 +41,7 @@ class PaceExchange {
     /// The other nodes that understand notices, ascending.
     std::function<std::vector<NodeId>()> peers;
     /// Sends a request. It must call back later, on the executor, even if there is no response.
-    std::function<void(NodeId, SharedBytes, Callback<void(Result<SharedBytes>)>)> ask;
+    std::function<void(NodeId, SharedBytes, Callback<void(Result<CallPayload>)>)> ask;
   };
 
   PaceExchange(NodeId self, WritePacer& pacer, env::Executor& executor, const env::Clock& clock,
@@ -53,7 +54,7 @@ class PaceExchange {
 
   // -- Any thread.
   /// Handles the notice of another node, and returns the response.
-  Result<SharedBytes> serve(NodeId from, std::string_view request);
+  Result<CallPayload> serve(NodeId from, std::string_view request);
   /// The last Limit::bytes_per_second, or 0 if there is none.
   uint64_t limit() const { return limit_.value(); }
 

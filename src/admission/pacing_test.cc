@@ -301,7 +301,7 @@ TEST_F(PacingTest, Notice_HasGoldenBytes) {
   PaceExchange& exchange = nodes_[0].exchange;
   EXPECT_FALSE(exchange.serve(NodeId(2), golden.substr(0, 9)).is_ok());
   EXPECT_FALSE(exchange.serve(NodeId(), golden).is_ok());
-  EXPECT_EQ(exchange.serve(NodeId(2), golden)->view(), std::string(8, '\0'));
+  EXPECT_EQ(exchange.serve(NodeId(2), golden)->body.view(), std::string(8, '\0'));
 }
 
 }  // namespace

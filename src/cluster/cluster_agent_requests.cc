@@ -145,7 +145,7 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
     respond(StatusCode::kOk, encode(members));
   } else {
     placement_.serve(request,
-                     [respond = std::move(respond)](const Result<SharedBytes>& result) mutable {
+                     [respond = std::move(respond)](const Result<CallPayload>& result) mutable {
                        if (result) return respond(StatusCode::kOk, *result);
                        respond(result.status().code(), text_bytes(result.status().message()));
                      });

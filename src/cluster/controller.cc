@@ -248,7 +248,7 @@ void Controller::on_stray_message(GroupId group, NodeId from_node, ReplicaId fro
 }
 
 void Controller::on_request(NodeId from, wire::Request request,
-                            Callback<void(StatusCode, SharedBytes)> respond) {
+                            Callback<void(StatusCode, CallPayload)> respond) {
   ClusterAgent* work = live();
   if (!work) return respond(StatusCode::kUnavailable, SharedBytes::copy_of(kNotRunning));
   work->context().post(

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/mutex.h"
 #include "cluster/common/listener.h"
 #include "cluster/common/merge_meter.h"
@@ -198,7 +199,7 @@ class Controller final : public host::HostListener {
   void on_applied(GroupId group, LogIndex applied) override;
   void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) override;
   void on_request(NodeId from, wire::Request request,
-                  Callback<void(StatusCode, SharedBytes)> respond) override;
+                  Callback<void(StatusCode, CallPayload)> respond) override;
   void on_node_down(NodeId node) override;
   void on_boots_changed() override;
   void on_state_rollback(const transport::StateRollback& rollback) override;

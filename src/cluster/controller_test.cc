@@ -67,7 +67,7 @@ class ControllerTest : public ::testing::Test {
     std::optional<JoinAnswer> answer;
     cluster_.node(1).controller->on_request(
         NodeId(node), wire::Request{0, wire::RequestKind::kJoin, {}, encode(request)},
-        [&](StatusCode, SharedBytes bytes) { answer = *decode_join_answer(bytes); });
+        [&](StatusCode, CallPayload bytes) { answer = *decode_join_answer(bytes.body); });
     EXPECT_TRUE(cluster_.run_until([&] { return answer.has_value(); }));
     return answer.value_or(JoinAnswer());
   }
@@ -594,7 +594,7 @@ TEST_F(ControllerTest, GarbageFromOtherNodes_IsAnsweredWithAnError) {
       std::optional<StatusCode> code;
       cluster_.node(1).controller->on_request(
           NodeId(2), wire::Request{0, kind, {}, SharedBytes::copy_of(bytes)},
-          [&](StatusCode c, SharedBytes) { code = c; });
+          [&](StatusCode c, CallPayload) { code = c; });
       ASSERT_TRUE(cluster_.run_until([&] { return code.has_value(); }));
       EXPECT_EQ(*code, StatusCode::kInvalidArgument);
     }

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/call_payload.h"
 #include "base/task.h"
 #include "env/env.h"
 #include "host/disk/disk_guard.h"
@@ -38,7 +39,7 @@ class HostListener {
   // -- Other nodes. On any worker's thread.
   /// A request of any kind but kPropose from another node. Call `respond` once, on any thread.
   virtual void on_request(NodeId from, wire::Request request,
-                          Callback<void(StatusCode, SharedBytes)> respond) = 0;
+                          Callback<void(StatusCode, CallPayload)> respond) = 0;
   /// A node's process ended or was restarted (connection refused, or a new incarnation).
   virtual void on_node_down(NodeId node) = 0;
 

@@ -119,13 +119,13 @@ class NodeHostImpl final : public NodeHost {
            env::posted_to(reply_on, std::move(done)));
   }
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
-  void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-           env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override {
+  void ask(NodeId node, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
+           env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) override {
     ask_within({}, node, kind, std::move(payload), timeout_ns, reply_on, std::move(done));
   }
-  void ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+  void ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
                   int64_t timeout_ns, env::Executor& reply_on,
-                  Callback<void(Result<SharedBytes>)> done) override;
+                  Callback<void(Result<CallPayload>)> done) override;
   bool is_silent(uint32_t worker, NodeId node) const override {
     return node_.workers[worker]->is_silent(node);
   }
@@ -472,8 +472,8 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
 }
 
 void NodeHostImpl::ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind,
-                              SharedBytes payload, int64_t timeout_ns, env::Executor& reply_on,
-                              Callback<void(Result<SharedBytes>)> done) {
+                              CallPayload payload, int64_t timeout_ns, env::Executor& reply_on,
+                              Callback<void(Result<CallPayload>)> done) {
   if (kind == wire::RequestKind::kKeys && reply_on.in_executor()) {
     // These carry the load of clients, which must not all go through one worker.
     for (const auto& worker : node_.workers) {

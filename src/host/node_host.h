@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/task.h"
 #include "env/blocking_pool.h"
 #include "env/env.h"
@@ -163,12 +164,12 @@ class NodeHost {
   // -- Requests to other nodes.
   /// kUnavailable: certainly not delivered. kUnknownOutcome: no answer in time. A request of kind
   /// kKeys uses the connection of the worker whose executor is `reply_on`.
-  virtual void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-                   env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) = 0;
+  virtual void ask(NodeId node, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
+                   env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) = 0;
   /// The same, and tells the node how long the request may wait there.
-  virtual void ask_within(PeerPatience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+  virtual void ask_within(PeerPatience, NodeId node, wire::RequestKind kind, CallPayload payload,
                           int64_t timeout_ns, env::Executor& reply_on,
-                          Callback<void(Result<SharedBytes>)> done) {
+                          Callback<void(Result<CallPayload>)> done) {
     ask(node, kind, std::move(payload), timeout_ns, reply_on, std::move(done));
   }
   /// True if no pulse of the node has arrived for an election timeout. On the thread of `worker`.

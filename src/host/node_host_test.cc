@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "base/range_groups.h"
+#include "base/tagged_fields.h"
 #include "host/testing/node_hosts.h"
 
 namespace multiraft::host::testing {
@@ -221,17 +222,38 @@ TEST_P(NodeHostTest, ForwardedWrite_OfAnImpossibleSize_IsRefusedByTheLeader) {
     for (size_t to = 0; to < 3; ++to) {
       const size_t from = (to + 1) % 3;
       NodeHost& host = *nodes_[from]->host;
-      Slot<Result<SharedBytes>> answer;
+      Slot<Result<CallPayload>> answer;
       host.ask(NodeId(to + 1), wire::RequestKind::kPropose,
                SharedBytes::copy_of(std::string(bytes, 'x')), 10 * env::kSecond, host.executor(0),
-               [&](Result<SharedBytes> r) { answer.set(std::move(r)); });
-      const Result<SharedBytes> refused = answer.get();
+               [&](Result<CallPayload> r) { answer.set(std::move(r)); });
+      const Result<CallPayload> refused = answer.get();
       ASSERT_FALSE(refused);
       const StatusCode code = refused.status().code();
       EXPECT_TRUE(code == StatusCode::kTooLarge || code == StatusCode::kNotLeader)
           << status_code_name(code);
     }
   }
+}
+
+TEST_P(NodeHostTest, RequestWithAnUnknownTag_IsServed_UnlessTheTagIsRequired) {
+  start_three();
+  NodeHost& host = *nodes_[0]->host;
+  const auto ask = [&](SharedBytes tags) {
+    Slot<Result<CallPayload>> answer;
+    host.ask(NodeId(2), wire::RequestKind::kAdmin, {SharedBytes::copy_of("q"), std::move(tags)},
+             10 * env::kSecond, host.executor(0),
+             [&](Result<CallPayload> r) { answer.set(std::move(r)); });
+    return answer.get();
+  };
+  ASSERT_TRUE(ask({}));  // The handshake has now shown that the other node reads tags.
+  const SharedBytes optional = with_tagged({}, CallTag{0x7000}, true);
+  const Result<CallPayload> echo = ask(optional);
+  ASSERT_TRUE(echo);
+  EXPECT_EQ(echo->body.view(), "q");
+  EXPECT_EQ(echo->tags, optional);
+  const Status refusal = ask(with_tagged({}, CallTag{kRequiredTag | 0x7000}, true)).status();
+  EXPECT_EQ(refusal.code(), StatusCode::kUnsupported);
+  EXPECT_TRUE(refusal.message().starts_with("the request was not executed"));
 }
 
 TEST_P(NodeHostTest, MembershipChange_NewReplica_CatchesUpAsLearnerAndIsPromoted) {

@@ -21,13 +21,13 @@ std::string HostPeers::host_of(NodeId node) const {
   return text.substr(0, text.rfind(':'));
 }
 
-void HostPeers::ask(NodeId node, SharedBytes request, int64_t timeout_ns,
-                    Callback<void(Result<SharedBytes>)> done) {
+void HostPeers::ask(NodeId node, CallPayload request, int64_t timeout_ns,
+                    Callback<void(Result<CallPayload>)> done) {
   ask_within({}, node, std::move(request), timeout_ns, std::move(done));
 }
 
-void HostPeers::ask_within(host::PeerPatience patience, NodeId node, SharedBytes request,
-                           int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) {
+void HostPeers::ask_within(host::PeerPatience patience, NodeId node, CallPayload request,
+                           int64_t timeout_ns, Callback<void(Result<CallPayload>)> done) {
   host_.ask_within(patience, node, wire::RequestKind::kKeys, std::move(request), timeout_ns,
                    host_.executor(worker_), std::move(done));
 }

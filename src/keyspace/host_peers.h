@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "base/call_payload.h"
 #include "keyspace/peers.h"
 
 namespace multiraft::cluster {
@@ -25,10 +26,10 @@ class HostPeers final : public Peers {
   uint64_t registry_version() const override;
   bool is_silent(NodeId node) const override;
   std::string host_of(NodeId node) const override;
-  void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
-           Callback<void(Result<SharedBytes>)> done) override;
-  void ask_within(host::PeerPatience patience, NodeId node, SharedBytes request, int64_t timeout_ns,
-                  Callback<void(Result<SharedBytes>)> done) override;
+  void ask(NodeId node, CallPayload request, int64_t timeout_ns,
+           Callback<void(Result<CallPayload>)> done) override;
+  void ask_within(host::PeerPatience patience, NodeId node, CallPayload request, int64_t timeout_ns,
+                  Callback<void(Result<CallPayload>)> done) override;
 
  private:
   host::NodeHost& host_;

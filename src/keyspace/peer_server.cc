@@ -28,7 +28,7 @@ admission::Deadline deadline_of(host::PeerPatience patience, env::MonotonicTime 
 
 }  // namespace
 
-void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatience patience,
+void PeerServer::serve(NodeId from, const CallPayload& request, host::PeerPatience patience,
                        Done done) {
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
@@ -37,14 +37,14 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
       decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kPart ||
       decoded->kind == RangeRequest::Kind::kScan || decoded->kind == RangeRequest::Kind::kChanges;
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
-                      reads ? request : SharedBytes(), std::move(done)};
+                      reads ? request : CallPayload(), std::move(done)};
   if (const Status admitted = admit(*decoded, forwarded.account); !admitted) {
     const std::string where = "the request was forwarded to a member that has its keys, where ";
     return forwarded.done(
-        encode_reply(failed_reply({admitted.code(), where + admitted.message()})));
+        CallPayload(encode_reply(failed_reply({admitted.code(), where + admitted.message()}))));
   }
   // It must not keep a whole frame alive while it waits for a leader or a lock.
-  forwarded.read = std::move(forwarded.read).trimmed();
+  forwarded.read.body = std::move(forwarded.read.body).trimmed();
   execute(std::move(forwarded), std::move(*decoded));
 }
 
@@ -68,7 +68,7 @@ void PeerServer::execute(Forwarded forwarded, RangeRequest request) {
   caller.reservation = request.reservation;
   ranges_.call(caller, std::move(request), RangeCaller::Repeat::kNothing,
                [this, forwarded = std::move(forwarded)](RangeReply reply) mutable {
-                 const bool may_pass = !reply.is_ok() && !forwarded.read.empty() &&
+                 const bool may_pass = !reply.is_ok() && !forwarded.read.body.empty() &&
                                        reply.error().code == StatusCode::kOverloaded &&
                                        (pacer_.is_sending() || !postponed_.empty());
                  if (may_pass && postponed_.size() < limit_of("postponed reads", kPostponedMax)) {
@@ -99,7 +99,7 @@ void PeerServer::resume() {
   while (!postponed_.empty() && (ranges_.is_stopped() || postponed_.front().gives_up_at <= now)) {
     Forwarded late = std::move(postponed_.front());
     postponed_.pop_front();
-    late.done(encode_reply(late.refusal));
+    late.done(CallPayload(encode_reply(late.refusal)));
   }
   is_resuming_ = false;
   // The next read does not wait for the end of this one, which may find its key locked.
@@ -114,7 +114,7 @@ void PeerServer::resume() {
 void PeerServer::respond(Forwarded forwarded, RangeReply reply) {
   Done& done = forwarded.done;
   const size_t bytes = reply.is_ok() ? value_bytes(reply.value()) : 0;
-  if (bytes < AnswerPacer::kPacedBytesMin) return done(encode_reply(reply));
+  if (bytes < AnswerPacer::kPacedBytesMin) return done(CallPayload(encode_reply(reply)));
   // The values of reads and scans are counted already.
   std::shared_ptr<const MemoryCharge> charge;
   if (std::holds_alternative<service::WriteAnswer>(reply.value())) {
@@ -128,7 +128,7 @@ void PeerServer::respond(Forwarded forwarded, RangeReply reply) {
                   return SharedBytes();
                 }
                 SharedBytes encoded = encode_reply(reply);
-                done(encoded);
+                done(CallPayload(encoded));
                 return encoded;
               });
 }

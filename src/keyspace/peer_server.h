@@ -5,6 +5,7 @@
 #include <deque>
 #include <memory>
 
+#include "base/call_payload.h"
 #include "keyspace/answer_pacer.h"
 #include "keyspace/range_caller.h"
 
@@ -17,13 +18,13 @@ namespace multiraft::keyspace {
 /// One per router, used on its thread.
 class PeerServer {
  public:
-  using Done = Callback<void(Result<SharedBytes>)>;
+  using Done = Callback<void(Result<CallPayload>)>;
 
   static constexpr size_t kPostponedMax = 1'024;
 
   explicit PeerServer(RangeCaller& ranges) : ranges_(ranges), pacer_(ranges) {}
 
-  void serve(NodeId from, const SharedBytes& request, host::PeerPatience patience, Done done);
+  void serve(NodeId from, const CallPayload& request, host::PeerPatience patience, Done done);
   /// Call it after RangeCaller::stop().
   void stop() { pacer_.stop(); }
   /// Any thread.
@@ -33,7 +34,7 @@ class PeerServer {
   struct Forwarded {
     NodeId from;
     admission::Account account;
-    SharedBytes read;  ///< The request, if it may be postponed.
+    CallPayload read;  ///< The request, if it may be postponed.
     Done done;
     env::MonotonicTime gives_up_at{};
     RangeReply refusal{};

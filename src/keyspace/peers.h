@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/call_payload.h"
 #include "base/task.h"
 #include "host/patience.h"
 #include "multiraft/bytes.h"
@@ -30,11 +31,11 @@ class Peers {
   /// Sends a request on the connection between the nodes, behind Raft's urgent messages. `done`
   /// comes once, after this returns. kUnavailable, kOverloaded, kTooLarge: nothing was delivered.
   /// kUnknownOutcome: the connection broke, or no answer came in time.
-  virtual void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
-                   Callback<void(Result<SharedBytes>)> done) = 0;
+  virtual void ask(NodeId node, CallPayload request, int64_t timeout_ns,
+                   Callback<void(Result<CallPayload>)> done) = 0;
   /// The same, and tells the node how long the request may wait there. Nodes of 0.3.0 ignore that.
-  virtual void ask_within(host::PeerPatience, NodeId node, SharedBytes request, int64_t timeout_ns,
-                          Callback<void(Result<SharedBytes>)> done) {
+  virtual void ask_within(host::PeerPatience, NodeId node, CallPayload request, int64_t timeout_ns,
+                          Callback<void(Result<CallPayload>)> done) {
     ask(node, std::move(request), timeout_ns, std::move(done));
   }
 };

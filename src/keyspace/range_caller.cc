@@ -269,11 +269,11 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
   }
   peers.ask_within(
       patience, call.asked, encode_request(request, tenant, call.caller.reservation), timeout_ns,
-      [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
+      [kind = request.kind, done = std::move(done)](Result<CallPayload> bytes) mutable {
         if (!bytes) return done(bytes.status());
         // A value waits for its client, and must not keep a whole frame alive.
-        if (kind != Kind::kWrite) *bytes = std::move(*bytes).trimmed();
-        done(decode_reply(kind, *bytes));
+        if (kind != Kind::kWrite) bytes->body = std::move(bytes->body).trimmed();
+        done(decode_reply(kind, bytes->body));
       });
 }
 

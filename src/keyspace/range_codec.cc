@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/span.h"
+#include "base/tagged_fields.h"
 #include "kv/fence_command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
@@ -28,8 +29,6 @@ constexpr size_t kCursorBytesMax = limits::kKeyBytesMax + 1;
 constexpr int64_t kAnyStaleness = -1;
 /// Enough for the fields around a command or a value, with borders of usual length.
 constexpr size_t kUsualHeadBytes = 128;
-/// Precedes the envelope of a scan, and is followed by the token of a write fence.
-constexpr uint8_t kFenceTokenOperation = 49;
 constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
@@ -322,7 +321,7 @@ RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
 
 }  // namespace
 
-SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
+CallPayload encode_request(const RangeRequest& request, std::string_view tenant,
                            uint64_t reservation) {
   std::string head;
   ByteWriter out(head);
@@ -334,7 +333,6 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
   if (request.options.snapshot != 0) io(keys_operation::kSnapshotPrefix, request.options.snapshot);
   if (request.changes.names_feeds())
     io(keys_operation::kFeedsPrefix, request.changes.mode, request.changes.feeds);
-  if (request.span.fence_token != 0) io(kFenceTokenOperation, request.span.fence_token);
   if (!envelope.is_empty()) {
     io(keys_operation::kEnvelopePrefix);
     envelope_fields(io, envelope);
@@ -343,10 +341,13 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
   request_fields(io, request);
   if (request.kind == Kind::kPart) io(*request.part);
   if (ends_with_command(request.kind)) return joined(head, request.command);
-  return ends_with_key(request.kind) ? joined(head, request.key) : SharedBytes::copy_of(head);
+  if (ends_with_key(request.kind)) return joined(head, request.key);
+  return {SharedBytes::copy_of(head),
+          with_tagged({}, CallTag::kFenceToken, request.span.fence_token)};
 }
 
-Result<RangeRequest> decode_request(const SharedBytes& bytes) {
+Result<RangeRequest> decode_request(const CallPayload& payload) {
+  const SharedBytes& bytes = payload.body;
   ByteReader in(bytes);
   FieldDecoder io(in);
   RangeRequest request;
@@ -365,10 +366,6 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
     io(request.changes.mode, request.changes.feeds, operation);
     io.require(request.changes.names_feeds());
   }
-  if (operation == kFenceTokenOperation) {
-    io(request.span.fence_token, operation);
-    io.require(request.span.fence_token != 0);
-  }
   if (operation == keys_operation::kEnvelopePrefix) {
     envelope_fields(io, envelope);
     operation = in.u8();
@@ -377,6 +374,7 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
              request.kind == Kind::kScan);
   io.require(!request.changes.names_feeds() || request.kind == Kind::kChanges);
+  io.require(read_tagged(payload.tags, CallTag::kFenceToken, request.span.fence_token));
   io.require(request.span.fence_token == 0 || request.kind == Kind::kScan);
   request_fields(io, request);
   if (request.kind == Kind::kPart) {

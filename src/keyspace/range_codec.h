@@ -1,6 +1,7 @@
 #pragma once
 // Requests for ranges and their replies as bytes (docs/formats/wire.md, "Requests for keys").
 
+#include "base/call_payload.h"
 #include "keyspace/remote_ranges.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
@@ -11,10 +12,10 @@ namespace multiraft::keyspace {
 
 /// `tenant` becomes RangeRequest::tenant.
 /// `reservation` is only sent with transactions and their steps.
-SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {},
+CallPayload encode_request(const RangeRequest& request, std::string_view tenant = {},
                            uint64_t reservation = 0);
 /// kInvalidArgument unless it is a request that a client could have made.
-Result<RangeRequest> decode_request(const SharedBytes& bytes);
+Result<RangeRequest> decode_request(const CallPayload& payload);
 
 /// The size of the users' data in an answer, which is most of a large reply.
 size_t value_bytes(const RangeAnswer& answer);

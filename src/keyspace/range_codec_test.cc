@@ -22,6 +22,13 @@ std::string hex_of(std::string_view bytes) {
   return text;
 }
 
+/// None of these requests may have tagged fields, because 0.5.0 sends and accepts them.
+std::string hex_of(const CallPayload& request) {
+  EXPECT_TRUE(request.tags.empty());
+  return hex_of(request.body.view());
+}
+std::string hex_of(const SharedBytes& reply) { return hex_of(reply.view()); }
+
 RangeRequest request_with(Kind kind, SharedBytes command = {}) {
   RangeRequest request;
   request.kind = kind;
@@ -59,7 +66,7 @@ TEST(RangeCodec, Envelope_HasTheDocumentedBytes_AndMustFitItsRequest) {
   const std::string plain = hex_of(encode_request(request));
   request.group = GroupId(7);
   request.stamp = kv::Stamp{kv::WallTime(8), 9};
-  const SharedBytes bytes = encode_request(request, "u");
+  const CallPayload bytes = encode_request(request, "u");
   EXPECT_EQ(hex_of(bytes), "190700000000000000010000007508000000000000000900000000000000" + plain);
   const Result<RangeRequest> decoded = decode_request(bytes);
   ASSERT_TRUE(decoded.is_ok());
@@ -72,6 +79,26 @@ TEST(RangeCodec, Envelope_HasTheDocumentedBytes_AndMustFitItsRequest) {
   request.stamp.reset();
   request.group = kFirstRangeGroup;
   EXPECT_FALSE(decode_request(encode_request(request)).is_ok());
+}
+
+TEST(RangeCodec, SnapshotAndReservation_ArePrefixes_AsInVersion050) {
+  RangeRequest read = request_with(Kind::kRead);
+  const std::string plain_read = hex_of(encode_request(read));
+  read.options.snapshot = 7;
+  EXPECT_EQ(hex_of(encode_request(read)), "1c0700000000000000" + plain_read);
+  const RangeRequest commit = request_with(Kind::kTransaction, SharedBytes::copy_of("c"));
+  EXPECT_EQ(hex_of(encode_request(commit, {}, 8)), "2508000000000000000263");
+}
+
+TEST(RangeCodec, FenceToken_IsARequiredTaggedFieldOfAScan) {
+  RangeRequest request = request_with(Kind::kScan);
+  const CallPayload plain = encode_request(request);
+  request.span.fence_token = 7;
+  const CallPayload scan = encode_request(request);
+  EXPECT_EQ(scan.body, plain.body);
+  EXPECT_EQ(hex_of(scan.tags), "038008000700000000000000");
+  EXPECT_EQ(decode_request(scan)->span.fence_token, 7U);
+  EXPECT_FALSE(decode_request({encode_request(request_with(Kind::kRead)).body, scan.tags}));
 }
 
 TEST(RangeCodec, Replies_HaveTheDocumentedBytes) {

@@ -82,13 +82,14 @@ void Router::start_sweeper(Task on_look) {
   sweeper_ = std::make_unique<Sweeper>(*ranges_, std::move(on_look));
 }
 
-void Router::serve(NodeId from, const SharedBytes& request,
-                   Callback<void(Result<SharedBytes>)> done, host::PeerPatience patience) {
-  if (is_poll(request.view())) return watches_->serve(from, request, std::move(done));
-  if (is_cut_request(request.view())) return serve_cut_round(*ranges_, request, std::move(done));
-  if (is_census_query(request.view())) return serve_census(*ranges_, request, std::move(done));
-  if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
-    return done(answer_question(*shared, wall_time_of(clock()), request));
+void Router::serve(NodeId from, const CallPayload& request,
+                   Callback<void(Result<CallPayload>)> done, host::PeerPatience patience) {
+  if (is_poll(request.body.view())) return watches_->serve(from, request, std::move(done));
+  if (is_cut_request(request.body.view()))
+    return serve_cut_round(*ranges_, request, std::move(done));
+  if (is_census_query(request.body.view())) return serve_census(*ranges_, request, std::move(done));
+  if (Transactions* shared = ranges_->options.transactions; shared && is_question(request.body)) {
+    return done(answer_question(*shared, wall_time_of(clock()), request.body));
   }
   server_->serve(from, request, patience, std::move(done));
 }

@@ -31,6 +31,7 @@
 #include "admission/accounts.h"
 #include "admission/caller.h"
 #include "admission/parent_budget.h"
+#include "base/call_payload.h"
 #include "base/memory_budget.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -213,7 +214,7 @@ class Router {
   // -- For the node.
 
   /// Answers what the router of another node has sent with Peers::ask().
-  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done,
+  void serve(NodeId from, const CallPayload& request, Callback<void(Result<CallPayload>)> done,
              host::PeerPatience patience = {});
   /// From now on this router ends what dead coordinators have left. `on_look` runs a few times per
   /// second. One router per node, with RouterOptions::transactions.

@@ -52,26 +52,26 @@ class RouterTest : public ::testing::Test {
     uint32_t cluster_version() const override { return test.cluster_version_; }
     bool is_silent(NodeId node) const override { return test.silent_.contains(node.value); }
     std::string host_of(NodeId) const override { return {}; }
-    void ask(NodeId node, SharedBytes request, int64_t,
-             Callback<void(Result<SharedBytes>)> done) override {
+    void ask(NodeId node, CallPayload request, int64_t,
+             Callback<void(Result<CallPayload>)> done) override {
       test.asked_.push_back(node.value);
       test.executor_->post(
           [&to = test.node(node.value), request, done = std::move(done)]() mutable {
             if (to.link == Link::kRefuses) return done(Status(StatusCode::kUnavailable, "refused"));
             if (to.link == Link::kHangs) return;
             if (to.link == Link::kReportsCrossRange) {
-              return done(encode_reply(failed_reply(cross_range_error())));
+              return done(CallPayload(encode_reply(failed_reply(cross_range_error()))));
             }
             to.router.serve(NodeId(1), request,
-                            [&to, done = std::move(done)](Result<SharedBytes> reply) mutable {
+                            [&to, done = std::move(done)](Result<CallPayload> reply) mutable {
                               if (to.link == Link::kWorks) return done(std::move(reply));
                               done(Status(StatusCode::kUnknownOutcome, "broke"));
                             });
           });
     }
 
-    void ask_within(host::PeerPatience patience, NodeId node, SharedBytes request,
-                    int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) override {
+    void ask_within(host::PeerPatience patience, NodeId node, CallPayload request,
+                    int64_t timeout_ns, Callback<void(Result<CallPayload>)> done) override {
       test.told_ = patience;
       test.awaited_ns_ = timeout_ns;
       ask(node, std::move(request), timeout_ns, std::move(done));
@@ -534,11 +534,11 @@ TEST_F(RouterTest, Batch_WhileWritesArePaced_RetriesRefusedParts_AsLongAsOthersS
 TEST_F(RouterTest, LargeAnswers_WaitForEarlierOnesToTheSameNode_UnlessItIsSilent) {
   add_range(kRange, "", "", {2});
   ASSERT_TRUE(put("k", std::string(AnswerPacer::kBytesPerNodeMax / 2, 'v')).is_ok());
-  std::map<uint64_t, std::vector<Result<SharedBytes>>> unsent;  // By node.
+  std::map<uint64_t, std::vector<Result<CallPayload>>> unsent;  // By node.
   const auto read_from = [&](uint64_t id) {
     node(2).router.serve(
         NodeId(id), encode_request({.kind = RangeRequest::Kind::kRead, .key = "k"}),
-        [&unsent, id](Result<SharedBytes> reply) { unsent[id].push_back(std::move(reply)); });
+        [&unsent, id](Result<CallPayload> reply) { unsent[id].push_back(std::move(reply)); });
     env_.advance(100 * env::kMillisecond);
   };
   for (int i = 0; i < 5; ++i) read_from(3);

@@ -156,13 +156,13 @@ void EpochKeeper::ask_nodes(const std::vector<NodeId>& nodes, Callback<void(Epoc
   for (const NodeId node : nodes) {
     if (node == self_) continue;
     ++round->missing;
-    host.ask(node, wire::RequestKind::kAdmin, SharedBytes::copy_of(kEpochQuery),
-             kEpochQueryTimeoutNs, host.executor(0),
-             if_alive(lifetime_, [round, node](const Result<SharedBytes>& response) {
-               const auto file = response ? state_dir::decode_epoch_file(*response) : std::nullopt;
-               if (file) round->records[node] = file->record;
-               round->count_response();
-             }));
+    host.ask(
+        node, wire::RequestKind::kAdmin, SharedBytes::copy_of(kEpochQuery), kEpochQueryTimeoutNs,
+        host.executor(0), if_alive(lifetime_, [round, node](const Result<CallPayload>& response) {
+          const auto file = response ? state_dir::decode_epoch_file(response->body) : std::nullopt;
+          if (file) round->records[node] = file->record;
+          round->count_response();
+        }));
   }
   round->count_response();
 }

@@ -63,7 +63,7 @@ void Gossip::start(host::NodeHost& host, ClusterId cluster) {
     agent.has_former_nodes = options_.has_former_nodes;
     agent.log = log_;
     agent.ask = [&host](NodeId node, SharedBytes payload, env::Executor& executor,
-                        Callback<void(Result<SharedBytes>)> done) {
+                        Callback<void(Result<CallPayload>)> done) {
       host.ask(node, wire::RequestKind::kAdmin, std::move(payload), kExchangeTimeoutNs, executor,
                std::move(done));
     };
@@ -117,7 +117,7 @@ void Gossip::on_node_down(NodeId node) {
   if (Agent* running = agent()) running->doubt(node);
 }
 
-void Gossip::on_request(SharedBytes payload, Callback<void(StatusCode, SharedBytes)> respond) {
+void Gossip::on_request(SharedBytes payload, Callback<void(StatusCode, CallPayload)> respond) {
   if (Agent* running = agent()) return running->on_exchange(std::move(payload), std::move(respond));
   respond(StatusCode::kUnavailable, SharedBytes::copy_of("this node takes no part in gossip"));
 }

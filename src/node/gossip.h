@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/mutex.h"
 #include "env/env.h"
 #include "host/node_host.h"
@@ -62,7 +63,7 @@ class Gossip {
   void on_leadership(GroupId group, const raft::SoftState& state, Term term);
   void on_registry_changed();
   void on_node_down(NodeId node);
-  void on_request(SharedBytes payload, Callback<void(StatusCode, SharedBytes)> respond);
+  void on_request(SharedBytes payload, Callback<void(StatusCode, CallPayload)> respond);
   /// This node will soon stop, so others should not send clients here.
   void set_draining();
   std::optional<nodes::gossip::AgentStats> stats() const;

@@ -103,7 +103,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
   };
   options.cluster.history_bytes_max = history_limit(options_);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
-  options.serve_pace = [this](NodeId from, std::string_view notice) -> Result<SharedBytes> {
+  options.serve_pace = [this](NodeId from, std::string_view notice) -> Result<CallPayload> {
     if (!serves_keys_) return Status(StatusCode::kUnavailable, "it is still starting");
     return pace_exchange_->serve(from, notice);
   };
@@ -392,7 +392,7 @@ void KvNode::start_pacing() {
     }
     return peers;
   };
-  hooks.ask = [&host](NodeId node, SharedBytes notice, Callback<void(Result<SharedBytes>)> done) {
+  hooks.ask = [&host](NodeId node, SharedBytes notice, Callback<void(Result<CallPayload>)> done) {
     host.ask(node, wire::RequestKind::kAdmin, std::move(notice), kPaceNoticeTimeoutNs,
              host.executor(0), std::move(done));
   };
@@ -401,8 +401,8 @@ void KvNode::start_pacing() {
   host.executor(0).post([this] { pace_exchange_->start(); });
 }
 
-void KvNode::serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
-                        Callback<void(Result<SharedBytes>)> done) {
+void KvNode::serve_keys(NodeId from, const CallPayload& request, host::PeerPatience patience,
+                        Callback<void(Result<CallPayload>)> done) {
   if (!serves_keys_) return done(Status(StatusCode::kUnavailable, "it is still starting"));
   for (const auto& router : routers_) {
     if (!router->executor().in_executor()) continue;

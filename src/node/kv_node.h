@@ -18,6 +18,7 @@
 
 #include "admission/controller.h"
 #include "admission/pace_exchange.h"
+#include "base/call_payload.h"
 #include "env/event_history.h"
 #include "etcd/store/stores.h"
 #include "keyspace/host_peers.h"
@@ -172,8 +173,8 @@ class KvNode {
   void start_expiry();
   /// Returns true if a node is short of space for remembered requests.
   bool measure_request_space();
-  void serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
-                  Callback<void(Result<SharedBytes>)> done);
+  void serve_keys(NodeId from, const CallPayload& request, host::PeerPatience patience,
+                  Callback<void(Result<CallPayload>)> done);
   void destroy_host();
 
   env::Environment& env_;

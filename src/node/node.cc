@@ -54,7 +54,7 @@ class Node::HostReports final : public host::HostListener {
     controller_.on_stray_message(group, from_node, from, to);
   }
   void on_request(NodeId from, wire::Request request,
-                  Callback<void(StatusCode, SharedBytes)> respond) override {
+                  Callback<void(StatusCode, CallPayload)> respond) override {
     if (request.kind == wire::RequestKind::kKeys) {
       serve_keys(from, std::move(request), std::move(respond));
     } else if (ReportExchange::is_query(request.payload.view())) {
@@ -93,19 +93,20 @@ class Node::HostReports final : public host::HostListener {
   void on_fatal(const Status& status) override { controller_.on_fatal(status); }
 
  private:
-  static void respond_with(Result<SharedBytes> reply,
-                           Callback<void(StatusCode, SharedBytes)>& respond) {
+  static void respond_with(Result<CallPayload> reply,
+                           Callback<void(StatusCode, CallPayload)>& respond) {
     if (reply) return respond(StatusCode::kOk, std::move(*reply));
     respond(reply.status().code(), SharedBytes::copy_of(reply.status().message()));
   }
 
   void serve_keys(NodeId from, wire::Request request,
-                  Callback<void(StatusCode, SharedBytes)> respond) {
+                  Callback<void(StatusCode, CallPayload)> respond) {
     if (!serve_keys_) {
       return respond(StatusCode::kUnavailable, SharedBytes::copy_of("it does not serve keys"));
     }
-    serve_keys_(from, std::move(request.payload), {request.timeout_ms, request.leader_wait_ms},
-                [respond = std::move(respond)](Result<SharedBytes> reply) mutable {
+    serve_keys_(from, {std::move(request.payload), std::move(request.tags)},
+                {request.timeout_ms, request.leader_wait_ms},
+                [respond = std::move(respond)](Result<CallPayload> reply) mutable {
                   respond_with(std::move(reply), respond);
                 });
   }

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "base/call_operations.h"
+#include "base/call_payload.h"
 #include "cluster/controller.h"
 #include "env/env.h"
 #include "host/node_host.h"
@@ -52,8 +53,8 @@ class NodeListener : public cluster::ControllerListener {
 };
 
 /// Answers a request for keys from another node (wire::RequestKind::kKeys), on a worker's thread.
-using KeyServer = std::function<void(NodeId from, SharedBytes, host::PeerPatience,
-                                     Callback<void(Result<SharedBytes>)>)>;
+using KeyServer = std::function<void(NodeId from, CallPayload, host::PeerPatience,
+                                     Callback<void(Result<CallPayload>)>)>;
 
 /// Events of host::HostListener, for a part of the node that lives beside its replicas.
 struct ReplicaEvents {
@@ -76,7 +77,7 @@ struct NodeOptions {
   GossipOptions gossip;
   KeyServer serve_keys;  ///< Empty: such requests are refused.
   /// Handles an admission::PaceNotice of another node, on any worker. Empty: it is refused.
-  std::function<Result<SharedBytes>(NodeId from, std::string_view)> serve_pace;
+  std::function<Result<CallPayload>(NodeId from, std::string_view)> serve_pace;
   /// Responds to kEpochQuery, on any worker. Empty: it is refused.
   std::function<std::string()> describe_epoch;
   ReplicaEvents replica_events;

@@ -95,10 +95,10 @@ void ReportExchange::ask_next(bool only_connected) {
 
 void ReportExchange::fetch(NodeId node, bool fresh, Fetched done) {
   auto answered = [this, node, fresh, asked_at = clock_.now_since_boot(),
-                   done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+                   done = std::move(done)](const Result<CallPayload>& answer) mutable {
     if (stopped_.load()) return;
     std::optional<nodes::SelfReport> report;
-    if (answer && contains(others_, node)) report = nodes::decode_self_report(answer->view());
+    if (answer && contains(others_, node)) report = nodes::decode_self_report(*answer);
     if (!report) return done(std::nullopt);
     clock_.sample(node, *report, clock_.now_since_boot() - asked_at);
     clock_.decide(others_.size() + 1);
@@ -120,9 +120,9 @@ void ReportExchange::fetch_replication(NodeId node, bool fresh, Entry entry, Fet
     return done(std::move(entry));
   }
   auto answered = [this, entry = std::move(entry),
-                   done = std::move(done)](const Result<SharedBytes>& answer) mutable {
+                   done = std::move(done)](const Result<CallPayload>& answer) mutable {
     if (stopped_.load()) return;
-    if (auto report = answer ? nodes::decode_replication_report(answer->view()) : std::nullopt) {
+    if (auto report = answer ? nodes::decode_replication_report(answer->body) : std::nullopt) {
       entry.replication = std::make_shared<const nodes::ReplicationReport>(std::move(*report));
     }
     done(std::move(entry));
@@ -204,13 +204,13 @@ bool ReportExchange::is_query(std::string_view payload) {
 }
 
 void ReportExchange::on_request(NodeId from, std::string_view query,
-                                Callback<void(StatusCode, SharedBytes)> respond) {
+                                Callback<void(StatusCode, CallPayload)> respond) {
   if (!from || host_.load() == nullptr) {
     return respond(StatusCode::kUnavailable,
                    SharedBytes::copy_of("this node is starting, or does not know the sender"));
   }
   if (query == nodes::kSelfReportQuery) {
-    return respond(StatusCode::kOk, SharedBytes::copy_of(nodes::encode(own_report())));
+    return respond(StatusCode::kOk, nodes::encode(own_report()));
   }
   auto send = [respond = std::move(respond)](const ReplicaInspector::Report& report) mutable {
     if (report) return respond(StatusCode::kOk, SharedBytes::copy_of(nodes::encode(*report)));

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "host/node_host.h"
 #include "node/replica_inspector.h"
 #include "nodes/cluster_clock.h"
@@ -40,7 +41,7 @@ class ReportExchange {
   static bool is_query(std::string_view payload);
   /// `from` is 0 if the requesting node is unknown here.
   void on_request(NodeId from, std::string_view query,
-                  Callback<void(StatusCode, SharedBytes)> respond);
+                  Callback<void(StatusCode, CallPayload)> respond);
   /// False for a moment after the start, while the clock has not been compared with others.
   bool knows_time() const { return clock_.is_settled() || waited_.load(); }
 

@@ -44,6 +44,8 @@ class ContactTable {
     /// An attempt to connect failed.
     void failed(env::MonotonicTime now);
     Contact read() const;
+    /// The newest cluster version that the node supports, from its last handshake. 0: unknown.
+    std::atomic<uint32_t> announced_version{0};
 
    private:
     std::atomic<uint32_t> connections_{0};
@@ -73,6 +75,9 @@ class CountedConnection {
     if (std::exchange(open_, true)) return;
     entry_->opened(now, incarnation);
   }
+  void announce(uint32_t version) { entry_->announced_version.store(version); }
+  /// From any connection with the node, so it is known even while this one is not open.
+  uint32_t announced_version() const { return entry_->announced_version.load(); }
   void heard(env::MonotonicTime now) { entry_->heard(now); }
   void failed(env::MonotonicTime now) {
     if (open_) return close(now);

@@ -53,13 +53,9 @@ struct HistoryReport {
   std::vector<Share> shares = {};  ///< Only those that are not empty.
   std::vector<Loss> losses = {};   ///< SelfReport encodes them apart from the other fields.
   /// What `node_bytes_max` is once the node's space is short. 0 unless that is near, or has
-  /// happened. SelfReport encodes it apart too.
+  /// happened. It is a tagged field of the SelfReport.
   uint64_t short_bytes_max = 0;
 
-  bool empty() const {
-    return node_bytes_max == 0 && feeds.empty() && shares.empty() && losses.empty() &&
-           short_bytes_max == 0;
-  }
   friend bool operator==(const HistoryReport&, const HistoryReport&) = default;
 };
 

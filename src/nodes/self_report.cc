@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/field_codec.h"
 #include "base/sorted_ids.h"
+#include "base/tagged_fields.h"
 
 namespace multiraft::nodes {
 namespace {
@@ -18,6 +19,15 @@ void self_report_fields(Io& io, Report& report) {
      report.worker_stalled, report.replicas_stopped, report.leaderless);
 }
 
+/// Calls `visit` with the last fixed fields. A node of 0.5.0 ends its report early if the rest of
+/// them have no values.
+template <class Report, class Visit>
+void visit_last_fields(Report& report, Visit&& visit) {
+  visit(report.old_lock_s, report.idempotency_ample_bytes, report.has_security_problems,
+        report.set_aside_copies, report.replication_revision, report.stopping, report.initial_group,
+        report.history, report.cuts, report.history.losses);
+}
+
 }  // namespace
 
 std::optional<bool> SelfReport::knows_leader(GroupId group) const {
@@ -26,7 +36,7 @@ std::optional<bool> SelfReport::knows_leader(GroupId group) const {
   return !std::binary_search(leaderless.begin(), leaderless.end(), group);
 }
 
-std::string encode(const SelfReport& report) {
+CallPayload encode(const SelfReport& report) {
   std::string bytes;
   ByteWriter out(bytes);
   FieldEncoder io{out};
@@ -39,30 +49,13 @@ std::string encode(const SelfReport& report) {
   for (size_t i = 0; i < ports; ++i) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
-  // An optional field is written if it, or any later one, has a value.
-  const bool has_losses = !report.history.losses.empty() || report.history.short_bytes_max != 0;
-  const bool has_cuts = has_losses || !report.cuts.empty();
-  const bool has_history = has_cuts || !report.history.empty();
-  const bool has_usage = has_history || report.initial_group != GroupUsage::kUnknown;
-  const bool has_replication = has_usage || report.replication_revision != 0;
-  const bool has_copies = has_replication || report.set_aside_copies != 0;
-  const bool has_security = has_copies || report.has_security_problems;
-  if (has_security || report.old_lock_s != 0 || report.idempotency_ample_bytes != 0) {
-    io(report.old_lock_s, report.idempotency_ample_bytes);
-  }
-  if (has_security) io(report.has_security_problems);
-  if (has_copies) io(report.set_aside_copies);
-  if (has_replication) io(report.replication_revision, report.stopping);
-  if (has_usage) io(report.initial_group);
-  if (has_history) io(report.history);
-  if (has_cuts) io(report.cuts);
-  if (has_losses) io(report.history.losses);
-  if (report.history.short_bytes_max != 0) io(report.history.short_bytes_max);
-  return bytes;
+  visit_last_fields(report, io);
+  return {SharedBytes::copy_of(bytes),
+          with_tagged({}, CallTag::kShortHistoryBytes, report.history.short_bytes_max)};
 }
 
-std::optional<SelfReport> decode_self_report(std::string_view bytes) {
-  ByteReader in(bytes);
+std::optional<SelfReport> decode_self_report(const CallPayload& payload) {
+  ByteReader in(payload.body);
   FieldDecoder io{in};
   SelfReport report;
   self_report_fields(io, report);
@@ -76,23 +69,13 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
     io(problem);
     io.require(problem.size() <= SelfReport::kStoreProblemBytesMax);
   }
-  // A report of 0.2.0 ends here.
-  if (in.remaining() >= 2 * sizeof(uint64_t)) {
-    io(report.old_lock_s, report.idempotency_ample_bytes);
-    if (in.remaining() > 0) io(report.has_security_problems);
-    if (in.remaining() >= sizeof(uint64_t)) io(report.set_aside_copies);
-    if (in.remaining() > sizeof(uint64_t)) {
-      io(report.replication_revision, report.stopping);
-      if (in.remaining() > 0) io(report.initial_group);
-      if (in.remaining() > 0) io(report.history);
-      if (in.remaining() > 0) io(report.cuts);
-      if (in.remaining() >= sizeof(uint32_t)) io(report.history.losses);
-      if (in.remaining() >= sizeof(uint64_t)) io(report.history.short_bytes_max);
-    }
-  }
+  visit_last_fields(report,
+                    [&](auto&... each) { ((in.remaining() > 0 ? io(each) : void()), ...); });
+  io.require(
+      read_tagged(payload.tags, CallTag::kShortHistoryBytes, report.history.short_bytes_max));
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
-  if (in.failed()) return std::nullopt;
+  if (!in.complete()) return std::nullopt;
   return report;
 }
 

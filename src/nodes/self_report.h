@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/call_operations.h"
+#include "base/call_payload.h"
 #include "multiraft/types.h"
 #include "nodes/cut_report.h"
 #include "nodes/history_report.h"
@@ -55,15 +56,15 @@ struct SelfReport {
   bool stopping = false;                            ///< The process is shutting down.
   GroupUsage initial_group = GroupUsage::kUnknown;  ///< Of its replica of group 1.
   HistoryReport history = {};
-  CutReport cuts = {};
+  CutReport cuts = {};  // Further fields get a tag (base/tagged_fields.h).
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;
   friend bool operator==(const SelfReport&, const SelfReport&) = default;
 };
 
-std::string encode(const SelfReport& report);
-/// Trusts no byte. Ignores fields that a newer program has added at the end.
-std::optional<SelfReport> decode_self_report(std::string_view bytes);
+CallPayload encode(const SelfReport& report);
+/// Trusts no byte.
+std::optional<SelfReport> decode_self_report(const CallPayload& payload);
 
 }  // namespace multiraft::nodes

@@ -12,15 +12,32 @@ namespace {
 
 SelfReport sample_report() { return {1, 2, true, false, true, false, 3, {GroupId(7)}}; }
 
-TEST(SelfReport, Bytes_AreGolden) {
+std::optional<SelfReport> decode_body(const std::string& bytes) {
+  return decode_self_report(SharedBytes::copy_of(bytes));
+}
+
+/// sample_report() as 0.5.0 sends it.
+std::string shortest_report() {
   using std::string_literals::operator""s;
-  const std::string golden =
-      "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
-      "\0\0"s;
-  EXPECT_EQ(encode(sample_report()), golden);
-  EXPECT_EQ(decode_self_report(golden + std::string(91, '\0') + "a later field"), sample_report());
-  for (size_t size = 0; size < golden.size(); ++size) {
-    EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
+  return "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
+         "\0\0"s;
+}
+
+std::string zeros(size_t count) { return std::string(count, '\0'); }
+
+TEST(SelfReport, Bytes_AreGolden) {
+  const std::string golden = shortest_report() + zeros(35 + 16 + 28 + 4);
+  EXPECT_EQ(encode(sample_report()).body.view(), golden);
+  EXPECT_TRUE(encode(sample_report()).tags.empty());
+  EXPECT_FALSE(decode_body(golden + "x"));
+  for (size_t size = 0; size < shortest_report().size(); ++size) {
+    EXPECT_FALSE(decode_body(golden.substr(0, size))) << size;
+  }
+}
+
+TEST(SelfReport, EveryLengthThatVersion050Sends_IsAccepted) {
+  for (const size_t size : {0U, 16U, 17U, 25U, 34U, 35U, 51U, 79U, 83U}) {
+    EXPECT_EQ(decode_body(shortest_report() + zeros(size)), sample_report()) << size;
   }
 }
 
@@ -42,46 +59,41 @@ TEST(SelfReport, ProblemsOfStores_AreSentUpToTheirLimit) {
   EXPECT_EQ(received, report);
 }
 
-TEST(SelfReport, NewerFields_AreAppendedToTheFieldsOfOlderNodes) {
-  SelfReport report = sample_report();
-  report.has_security_problems = true;
-  report.old_lock_s = 31;
-  report.set_aside_copies = 3;
-  report.idempotency_ample_bytes = 5;
-  report.replication_revision = 9;
-  report.stopping = true;
-  const std::string without_usage = encode(report);
-  report.initial_group = GroupUsage::kUnused;
-  EXPECT_EQ(encode(report), without_usage + "\1");
-  EXPECT_TRUE(encode(report).starts_with(encode(sample_report())));
-  EXPECT_EQ(decode_self_report(encode(report)), report);
-}
-
-TEST(SelfReport, History_FollowsAllFieldsThatOlderNodesRead) {
+TEST(SelfReport, LastFixedFields_HaveTheBytesOfVersion050) {
   using std::string_literals::operator""s;
   SelfReport report = sample_report();
-  report.history = {1, {{2, 3, 4, true, 5}}, {{NodeId(6), 7, 8}}};
-  const std::string golden =
+  report.old_lock_s = 31;
+  report.idempotency_ample_bytes = 5;
+  report.has_security_problems = true;
+  report.set_aside_copies = 3;
+  report.replication_revision = 9;
+  report.stopping = true;
+  report.initial_group = GroupUsage::kUsed;
+  report.history = {1, {{2, 3, 4, true, 5}}, {{NodeId(6), 7, 8}}, {{1, 2, FeedLoss::kLargeWrite}}};
+  report.cuts = {{1, "a"}, {}, {GroupId(2)}};
+  const std::string numbers =
+      "\37\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\1\3\0\0\0\0\0\0\0\11\0\0\0\0\0\0\0\1\2"s;
+  const std::string history =
       "\1\0\0\0\0\0\0\0"
       "\1\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\1\1\5\0\0\0\0\0\0\0"
       "\1\0\0\0\6\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\10\0\0\0\0\0\0\0"s;
-  const std::string older_fields = encode(sample_report()) + std::string(35, '\0');
-  EXPECT_EQ(encode(report), older_fields + golden);
-  EXPECT_EQ(decode_self_report(older_fields + golden), report);
-  for (size_t size = 1; size < golden.size(); ++size) {
-    EXPECT_FALSE(decode_self_report(older_fields + golden.substr(0, size))) << size;
+  const std::string cuts = "\1\0\0\0\0\0\0\0\1\0\0\0a"s + zeros(12) + "\1\0\0\0\2\0\0\0\0\0\0\0"s;
+  const std::string losses = "\1\0\0\0\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3"s;
+  const std::string golden = shortest_report() + numbers + history + cuts + losses;
+  EXPECT_EQ(encode(report).body.view(), golden);
+  EXPECT_EQ(decode_body(golden), report);
+  for (size_t size = 1; size < history.size(); ++size) {
+    EXPECT_FALSE(decode_body(shortest_report() + numbers + history.substr(0, size))) << size;
   }
 }
 
-TEST(SelfReport, CutReport_HasTheDocumentedBytes_AfterAnEmptyHistory) {
-  using std::string_literals::operator""s;
+TEST(SelfReport, RoomOnceSpaceIsShort_IsATaggedField) {
   SelfReport report = sample_report();
-  report.cuts = {{1, "a"}, {}, {GroupId(2)}};
-  const std::string golden =
-      "\1\0\0\0\0\0\0\0\1\0\0\0a"s + std::string(12, '\0') + "\1\0\0\0\2\0\0\0\0\0\0\0"s;
-  const std::string bytes = encode(sample_report()) + std::string(35 + 16, '\0') + golden;
-  EXPECT_EQ(encode(report), bytes);
-  EXPECT_EQ(decode_self_report(bytes), report);
+  report.history.short_bytes_max = 9;
+  const CallPayload payload = encode(report);
+  EXPECT_EQ(payload.body, encode(sample_report()).body);
+  EXPECT_EQ(payload.tags.view(), std::string("\1\0\10\0\11", 5) + zeros(7));
+  EXPECT_EQ(decode_self_report(payload), report);
 }
 
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {

@@ -15,7 +15,7 @@ mr_testing(mr_transport_testing
 
 mr_test(transport_test REBINDS_PORTS
   SOURCES connection/handshake_test.cc connection/old_nodes_test.cc
-          contact_test.cc messages/send_budget_test.cc messages/send_queue_test.cc
+          call_tags_test.cc contact_test.cc messages/send_budget_test.cc messages/send_queue_test.cc
           rollback_test.cc rpc/rpc_test.cc snapshot/chunk_codec_test.cc snapshot/chunk_window_test.cc
           snapshot/receiver_pace_test.cc snapshot/snapshot_stream_test.cc transport_test.cc
           ../nodes/boot_table_test.cc

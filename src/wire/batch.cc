@@ -26,11 +26,11 @@ size_t record_bytes(const GroupMessage& message) {
 }
 
 size_t record_bytes(const Request& request) {
-  return sizeof(RequestRecord) + request.payload.size();
+  return sizeof(RequestRecord) + request.payload.size() + request.tags.size();
 }
 
 size_t record_bytes(const Response& response) {
-  return sizeof(ResponseRecord) + response.payload.size();
+  return sizeof(ResponseRecord) + response.payload.size() + response.tags.size();
 }
 
 size_t record_bytes(const Pulse&) { return sizeof(PulseRecord); }
@@ -104,6 +104,7 @@ void BatchEncoder::add(const Request& request) {
   RequestRecord record{};
   record.record = kRequestRecord;
   record.kind = static_cast<uint8_t>(request.kind);
+  record.tags_size = static_cast<uint16_t>(request.tags.size());
   record.size = static_cast<uint32_t>(request.payload.size());
   record.id = request.id;
   record.group = request.group.value;
@@ -111,6 +112,7 @@ void BatchEncoder::add(const Request& request) {
   record.timeout_ms = request.timeout_ms;
   std::memcpy(grow(sizeof record), &record, sizeof record);
   add_payload(request.payload);
+  add_payload(request.tags);
   ++records_;
 }
 
@@ -118,11 +120,13 @@ void BatchEncoder::add(const Response& response) {
   ResponseRecord record{};
   record.record = kResponseRecord;
   record.code = static_cast<uint8_t>(response.code);
+  record.tags_size = static_cast<uint16_t>(response.tags.size());
   record.size = static_cast<uint32_t>(response.payload.size());
   record.id = response.id;
   record.asker = response.asker;
   std::memcpy(grow(sizeof record), &record, sizeof record);
   add_payload(response.payload);
+  add_payload(response.tags);
   ++records_;
 }
 

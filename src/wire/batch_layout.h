@@ -53,7 +53,7 @@ static_assert(limits::kFrameBytesMax <= kEntrySizeMask);
 struct RequestRecord {
   uint8_t record;
   uint8_t kind;
-  uint16_t zero;
+  uint16_t tags_size;
   uint32_t size;
   uint64_t id;
   uint64_t group;
@@ -63,7 +63,7 @@ struct RequestRecord {
 struct ResponseRecord {
   uint8_t record;
   uint8_t code;
-  uint16_t zero;
+  uint16_t tags_size;
   uint32_t size;
   uint64_t id;
   uint64_t asker;

@@ -1,6 +1,8 @@
 #include <cstring>
 #include <memory>
+#include <optional>
 
+#include "base/tagged_fields.h"
 #include "wire/batch.h"
 #include "wire/batch_layout.h"
 #include "wire/status_code.h"
@@ -132,8 +134,9 @@ BatchReader::Item BatchReader::read_request() {
   RequestRecord record;
   if (remaining() < sizeof record) return malformed("a truncated request");
   std::memcpy(&record, here(), sizeof record);
-  if (!is_request_kind(record.kind) || record.zero != 0) return malformed("an unknown request");
-  if (record.size > remaining() - sizeof record) return malformed("a truncated request");
+  if (!is_request_kind(record.kind)) return malformed("an unknown request");
+  if (size_t{record.size} + record.tags_size > remaining() - sizeof record)
+    return malformed("a truncated request");
   position_ += sizeof record;
   request_.id = record.id;
   request_.kind = static_cast<RequestKind>(record.kind);
@@ -143,6 +146,10 @@ BatchReader::Item BatchReader::read_request() {
   request_.leader_wait_ms = is_for_keys ? record.checksum : 0;
   request_.timeout_ms = record.timeout_ms;
   request_.payload = take(record.size);
+  request_.tags = {};
+  if (record.tags_size == 0) return Item::kRequest;
+  request_.tags = take(record.tags_size);
+  if (!summarize_tags(request_.tags)) return malformed("bad tagged fields");
   return Item::kRequest;
 }
 
@@ -150,13 +157,19 @@ BatchReader::Item BatchReader::read_response() {
   ResponseRecord record;
   if (remaining() < sizeof record) return malformed("a truncated response");
   std::memcpy(&record, here(), sizeof record);
-  if (!is_status_code(record.code) || record.zero != 0) return malformed("an unknown response");
-  if (record.size > remaining() - sizeof record) return malformed("a truncated response");
+  if (!is_status_code(record.code)) return malformed("an unknown response");
+  if (size_t{record.size} + record.tags_size > remaining() - sizeof record)
+    return malformed("a truncated response");
   position_ += sizeof record;
   response_.id = record.id;
   response_.asker = record.asker;
   response_.code = static_cast<StatusCode>(record.code);
   response_.payload = take(record.size);
+  response_.tags = {};
+  if (record.tags_size == 0) return Item::kResponse;
+  response_.tags = take(record.tags_size);
+  const std::optional<TagSummary> summary = summarize_tags(response_.tags);
+  if (!summary || summary->has_required) return malformed("bad tagged fields");
   return Item::kResponse;
 }
 

@@ -37,6 +37,7 @@ struct Request {
   uint32_t timeout_ms = 0;
   /// For kKeys: the request fails if its group has had no leader for this long; 0: it does not say.
   uint32_t leader_wait_ms = 0;
+  SharedBytes tags = {};  ///< A valid block of tagged fields (base/tagged_fields.h).
 };
 struct Response {
   uint64_t id = 0;
@@ -45,6 +46,7 @@ struct Response {
   /// Incarnation of the process that sent the request. A later process of that node drops the
   /// response, because it may use the same id for another request.
   uint64_t asker = 0;
+  SharedBytes tags = {};  ///< As in a request, but none of the fields is required.
 };
 
 /// How far the log of the sending worker was durable when the batch was sent. So whoever receives

@@ -8,10 +8,12 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "cluster/common/messages.h"
 #include "cluster/common/node_context.h"
 
@@ -36,14 +38,25 @@ inline auto decoder_for(const SealOrder&) { return decode_replica_reports; }
 inline auto decoder_for(const RangeStatsQuery&) { return decode_range_stats; }
 inline auto decoder_for(const LoadQuery&) { return decode_node_load; }
 
+/// A decoder takes the whole payload if it reads tagged fields, and otherwise only the body.
+template <class Query>
+auto decode_answer(const CallPayload& payload) {
+  const auto decode = decoder_for(Query());
+  if constexpr (std::is_invocable_v<decltype(decode), const CallPayload&>) {
+    return decode(payload);
+  } else {
+    return decode(payload.body);
+  }
+}
+
 /// A Result: the decoded answer, the other node's refusal, or why it could not be asked.
 template <class Query>
-using AnswerTo = decltype(decoder_for(Query())(std::string_view()));
+using AnswerTo = decltype(decode_answer<Query>(CallPayload()));
 
 template <class Query>
-AnswerTo<Query> read_answer(const Result<SharedBytes>& bytes) {
-  if (!bytes) return bytes.status();
-  return decoder_for(Query())(*bytes);
+AnswerTo<Query> read_answer(const Result<CallPayload>& payload) {
+  if (!payload) return payload.status();
+  return decode_answer<Query>(*payload);
 }
 template <class Query>
 AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
@@ -51,7 +64,7 @@ AnswerTo<Query> read_answer(const Result<wire::Response>& response) {
   if (response->code != StatusCode::kOk) {
     return Status(response->code, std::string(response->payload.view()));
   }
-  return decoder_for(Query())(response->payload);
+  return decode_answer<Query>({response->payload, response->tags});
 }
 
 /// Asks another member of the cluster. Any thread; `done` runs on `reply_on`.
@@ -59,7 +72,7 @@ template <class Query>
 void ask_node(host::NodeHost& host, NodeId node, const Query& query, int64_t timeout_ns,
               env::Executor& reply_on, Callback<void(AnswerTo<Query>)> done) {
   host.ask(node, wire::RequestKind::kAdmin, encode(AdminRequest(query)), timeout_ns, reply_on,
-           [done = std::move(done)](const Result<SharedBytes>& bytes) mutable {
+           [done = std::move(done)](const Result<CallPayload>& bytes) mutable {
              done(read_answer<Query>(bytes));
            });
 }

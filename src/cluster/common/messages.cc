@@ -2,6 +2,7 @@
 
 #include "base/call_operations.h"
 #include "base/field_codec.h"
+#include "base/tagged_fields.h"
 #include "cluster/common/footprint_codec.h"
 #include "registry/key_table.h"
 
@@ -175,14 +176,13 @@ Result<RegistryPosition> decode_registry_position(std::string_view bytes) {
   return read_versioned<RegistryPosition>(bytes, "position of a registry");
 }
 
-/// An empty list has no bytes, which is also the response of nodes up to 0.5.0.
-SharedBytes encode(const Silences& silences) {
-  return silences.empty() ? SharedBytes() : bytes_of(kVersion, silences);
+CallPayload encode(const Silences& silences) {
+  return {{}, with_tagged({}, CallTag::kSilences, silences)};
 }
-Result<Silences> decode_silences(std::string_view bytes) {
-  if (bytes.empty()) return Silences();
-  Result<Silences> silences = read_versioned<Silences>(bytes, "list of unreachable nodes");
-  if (!silences || !silences->empty()) return silences;
+Result<Silences> decode_silences(const CallPayload& payload) {
+  Silences silences;
+  if (payload.body.empty() && read_tagged(payload.tags, CallTag::kSilences, silences))
+    return silences;
   return Status(StatusCode::kCorruption, "malformed list of unreachable nodes");
 }
 

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "cluster/common/range_stats.h"
 #include "cluster/common/registry_mark.h"
 #include "cluster/placer/placement_messages.h"
@@ -223,8 +224,8 @@ SharedBytes encode(const Members& members);
 Result<Members> decode_members(std::string_view bytes);
 SharedBytes encode(const RegistryPosition& position);
 Result<RegistryPosition> decode_registry_position(std::string_view bytes);
-SharedBytes encode(const Silences& silences);
-Result<Silences> decode_silences(std::string_view bytes);
+CallPayload encode(const Silences& silences);
+Result<Silences> decode_silences(const CallPayload& payload);
 SharedBytes encode(const ReplicaReports& reports);
 Result<ReplicaReports> decode_replica_reports(std::string_view bytes);
 SharedBytes encode(const RangeStats& stats);

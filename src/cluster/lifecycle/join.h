@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "cluster/common/messages.h"
 #include "cluster/common/node_context.h"
 
@@ -61,7 +62,7 @@ class JoinServer {
   JoinServer(NodeContext& context, const VersionRange& supported)
       : context_(context), oldest_peer_version_(versions_for_join(supported).min) {}
 
-  using Respond = Callback<void(StatusCode, SharedBytes)>;
+  using Respond = Callback<void(StatusCode, CallPayload)>;
   void on_request(NodeId from, std::string_view payload, Respond respond);
 
  private:

@@ -190,9 +190,11 @@ TEST_F(TrustLinkTest, MajorityOfTheNodes_HasNoTimeLimitAfterOneOfThemIsRemoved) 
 
 TEST(Silences, HaveTheDocumentedBytes) {
   const Silences silences = {{NodeId(3), 40}};
-  EXPECT_EQ(encode(silences).view(), std::string_view("\1\1\0\0\0\3\0\0\0\0\0\0\0\x28\0\0\0", 17));
+  EXPECT_TRUE(encode(silences).body.empty());
+  EXPECT_EQ(encode(silences).tags.view(),
+            std::string_view("\2\0\x10\0\1\0\0\0\3\0\0\0\0\0\0\0\x28\0\0\0", 20));
   EXPECT_EQ(*decode_silences(encode(silences)), silences);
-  EXPECT_THAT(*decode_silences(""), IsEmpty());
+  EXPECT_THAT(*decode_silences({}), IsEmpty());
 }
 
 TEST_F(TrustLinkTest, NoticeOfAStateThatNeverComes_IsForgotten) {
@@ -201,7 +203,7 @@ TEST_F(TrustLinkTest, NoticeOfAStateThatNeverComes_IsForgotten) {
   EXPECT_EQ(encode(AdminRequest(EnforcementCheck{})).view(), "\1\x14");
   cluster_.node(2).controller->on_request(
       NodeId(1), wire::Request{0, wire::RequestKind::kAdmin, {}, encode(notice)},
-      [](StatusCode code, SharedBytes) { EXPECT_EQ(code, StatusCode::kOk); });
+      [](StatusCode code, CallPayload) { EXPECT_EQ(code, StatusCode::kOk); });
   cluster_.run_for(10 * env::kSecond);
   EXPECT_FALSE(nodes_[2].was_behind);
 }

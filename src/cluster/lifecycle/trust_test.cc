@@ -51,7 +51,7 @@ TEST_F(TrustTest, RequestOfANodeThatIsNotKnown_IsRefused_ButForAQuestionAboutIts
     std::optional<StatusCode> code;
     cluster_.node(1).controller->on_request(
         NodeId(), wire::Request{0, wire::RequestKind::kAdmin, {}, encode(request)},
-        [&](StatusCode c, SharedBytes) { code = c; });
+        [&](StatusCode c, CallPayload) { code = c; });
     EXPECT_TRUE(cluster_.run_until([&] { return code.has_value(); }));
     return code.value_or(StatusCode::kInternal);
   };
@@ -69,7 +69,7 @@ TEST_F(TrustTest, NoticeThatIsNotTrue_ChangesNothing) {
     const AdminRequest notice = RemovedNotice{GroupId(group), replica(3, group)};
     cluster_.node(3).controller->on_request(
         NodeId(1), wire::Request{0, wire::RequestKind::kAdmin, {}, encode(notice)},
-        [](StatusCode, SharedBytes) {});
+        [](StatusCode, CallPayload) {});
   }
   cluster_.run_for(30 * env::kSecond);
   EXPECT_EQ(cluster_.node(3).removed, 0);
@@ -95,7 +95,7 @@ TEST_F(TrustTest, NoticeThatOneNodeOfSeveralConfirms_ChangesNothing) {
     const AdminRequest notice = RemovedNotice{GroupId(2), own};
     cluster_.node(3).controller->on_request(
         NodeId(4), wire::Request{0, wire::RequestKind::kAdmin, {}, encode(notice)},
-        [](StatusCode, SharedBytes) {});
+        [](StatusCode, CallPayload) {});
     cluster_.run_for(env::kSecond);
   }
   ASSERT_TRUE(cluster_.hosts(3, 2));

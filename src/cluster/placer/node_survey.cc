@@ -33,7 +33,7 @@ void NodeSurvey::ask(NodeId id) {
   const auto asked = nodes_.find(id);
   if (asked == nodes_.end() || std::exchange(asked->second.is_asked, true)) return;
   ask_node_(id, LoadQuery{asked->second.next, problems_},
-            if_alive(lifetime_, [this, id](const Result<SharedBytes>& answer) {
+            if_alive(lifetime_, [this, id](const Result<CallPayload>& answer) {
               const auto found = nodes_.find(id);
               if (found == nodes_.end()) return;
               Entry& entry = found->second;

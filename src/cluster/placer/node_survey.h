@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/lifetime.h"
 #include "cluster/common/messages.h"
 #include "cluster/common/node_context.h"
@@ -15,7 +16,7 @@ namespace multiraft::cluster {
 
 /// Sends a request to a node, which may be this one. The answer never comes during the call.
 using AskNode =
-    std::function<void(NodeId, const AdminRequest&, Callback<void(Result<SharedBytes>)>)>;
+    std::function<void(NodeId, const AdminRequest&, Callback<void(Result<CallPayload>)>)>;
 
 /// A time as the planner counts it, for which 0 means "never".
 inline uint64_t planner_ms(env::MonotonicTime time) {

@@ -12,9 +12,9 @@ namespace {
 
 constexpr int64_t kTimeoutElections = 2;
 
-Result<SharedBytes> empty_answer(const Status& status) {
+Result<CallPayload> empty_answer(const Status& status) {
   if (!status) return status;
-  return SharedBytes();
+  return CallPayload();
 }
 
 Status unavailable(std::string why) { return {StatusCode::kUnavailable, std::move(why)}; }
@@ -54,7 +54,7 @@ void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
   if (const auto* query = std::get_if<LoadQuery>(&request)) {
     if (query->from != kAfterAllRanges) board_.set_problems(query->problems);
     reporter_.report(query->from, [reply = std::move(reply)](const NodeLoad& load) mutable {
-      reply(encode(load));
+      reply(CallPayload(encode(load)));
     });
   } else if (const auto* transfer = std::get_if<TransferOrder>(&request)) {
     context_.replica_status(
@@ -71,11 +71,11 @@ void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
         [reply = std::move(reply)](const Status& status) mutable { reply(empty_answer(status)); });
   } else if (const auto* question = std::get_if<PlacementQuery>(&request)) {
     if (!placer_) return reply(no_placer());
-    reply(encode(placer_->status(question->range)));
+    reply(CallPayload(encode(placer_->status(question->range))));
   } else if (std::holds_alternative<ForceOrder>(request)) {
     if (!placer_) return reply(no_placer());
     placer_->force();
-    reply(encode(placer_->status({})));
+    reply(CallPayload(encode(placer_->status({}))));
   } else {
     reply(Status(StatusCode::kInvalidArgument, "this request is not about placement"));
   }
@@ -106,8 +106,8 @@ void PlacementAgent::ask_placer(const AdminRequest& request,
   const NodeId leader = context_.registry_state.leader.node();
   if (!leader)
     return done(unavailable("group 0 has no leader, which would decide about placement"));
-  ask(leader, request, [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-    if (answer) return done(decode_placement_status(*answer));
+  ask(leader, request, [done = std::move(done)](const Result<CallPayload>& answer) mutable {
+    if (answer) return done(decode_placement_status(answer->body));
     done(unavailable("no report from the leader of group 0: " + answer.status().message()));
   });
 }

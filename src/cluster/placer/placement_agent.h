@@ -4,6 +4,7 @@
 
 #include <optional>
 
+#include "base/call_payload.h"
 #include "cluster/placer/load_reporter.h"
 #include "cluster/placer/placer.h"
 #include "cluster/ranges/range_divider.h"
@@ -13,7 +14,7 @@ namespace multiraft::cluster {
 /// On the controller's executor. Idle in a cluster without ranges.
 class PlacementAgent {
  public:
-  using Reply = Callback<void(Result<SharedBytes>)>;
+  using Reply = Callback<void(Result<CallPayload>)>;
 
   PlacementAgent(NodeContext& context, const PlacementOptions& options,
                  const RangeStatsTable& stats, PlacementBoard& board, RangeDivider& divider)

@@ -235,7 +235,7 @@ void Placer::start(const Action& action) {
 
 void Placer::order(NodeId leader, const AdminRequest& request, const Action& action) {
   if (!survey_.answers(leader)) return planner_.refused(action.range);
-  ask_node_(leader, request, if_alive(lifetime_, [this, action](const Result<SharedBytes>& answer) {
+  ask_node_(leader, request, if_alive(lifetime_, [this, action](const Result<CallPayload>& answer) {
               started(action, answer ? Status::ok() : answer.status());
             }));
 }

@@ -69,18 +69,18 @@ void FakeTransport::carry(FakeNode* to, wire::Request request, int64_t timeout_n
        finish]() mutable {
         to->controller->on_request(
             asker.id, std::move(request),
-            [&cluster, &asker, boot_count, to, finish](StatusCode code, SharedBytes payload) {
+            [&cluster, &asker, boot_count, to, finish](StatusCode code, CallPayload payload) {
               if (!cluster.alive(asker.id, boot_count) || !to->connected || !asker.connected)
                 return;
               cluster.post_to(asker, kLatencyNs, [finish, code, payload = std::move(payload)] {
-                finish(wire::Response{0, code, payload});
+                finish(wire::Response{0, code, payload.body, 0, payload.tags});
               });
             });
       });
 }
 
-void FakeHost::ask(NodeId to, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-                   env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) {
+void FakeHost::ask(NodeId to, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
+                   env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) {
   FakeNode* target = nullptr;
   const auto address = transport_.addresses().find(to);
   if (address != transport_.addresses().end()) target = cluster_.find(address->second);
@@ -91,7 +91,8 @@ void FakeHost::ask(NodeId to, wire::RequestKind kind, SharedBytes payload, int64
   }
   wire::Request request;
   request.kind = kind;
-  request.payload = std::move(payload);
+  request.payload = std::move(payload.body);
+  request.tags = std::move(payload.tags);
   transport_.carry(target, std::move(request), timeout_ns, reply_on,
                    [done = std::move(done)](Result<wire::Response> response) mutable {
                      if (!response) {
@@ -99,7 +100,7 @@ void FakeHost::ask(NodeId to, wire::RequestKind kind, SharedBytes payload, int64
                      } else if (response->code != StatusCode::kOk) {
                        done(Status(response->code, std::string(response->payload.view())));
                      } else {
-                       done(response->payload);
+                       done(CallPayload(response->payload, response->tags));
                      }
                    });
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/call_payload.h"
 #include "cluster/testing/fake_cluster.h"
 #include "host/node_host.h"
 #include "nodes/node_table.h"
@@ -107,8 +108,8 @@ class FakeHost final : public host::NodeHost {
   bool is_silent(uint32_t worker, NodeId other) const override;
   uint64_t replicas_to_upgrade() const override { return 0; }
   uint64_t write_bytes_waiting() const override { return 0; }
-  void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-           env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
+  void ask(NodeId node, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
+           env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) override;
   void drain(int64_t, env::Executor&, Callback<void()>) override {}
   void stop() override {}
 

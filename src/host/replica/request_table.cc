@@ -22,7 +22,7 @@ uint64_t RequestTable::add_write(GroupId group, NodeId node, PendingWrite write)
 }
 
 uint64_t RequestTable::add_request(NodeId node, env::MonotonicTime deadline,
-                                   Callback<void(Result<SharedBytes>)> done, bool is_punctual) {
+                                   Callback<void(Result<CallPayload>)> done, bool is_punctual) {
   const uint64_t id = next_id_++;
   Pending& pending = pending_[id];
   pending.node = node;
@@ -60,7 +60,7 @@ void RequestTable::answered(NodeId from, const wire::Response& response) {
   pending_.erase(found);
   if (!pending.write) {
     if (response.code == StatusCode::kOk) {
-      pending.question(response.payload);
+      pending.question(CallPayload(response.payload, response.tags));
     } else {
       pending.question(Status(response.code, std::string(response.payload.view())));
     }

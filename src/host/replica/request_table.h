@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/task.h"
 #include "env/clock.h"
 #include "host/replica/requests.h"
@@ -43,7 +44,7 @@ class RequestTable {
 
   uint64_t add_write(GroupId group, NodeId node, PendingWrite write);
   uint64_t add_request(NodeId node, env::MonotonicTime deadline,
-                       Callback<void(Result<SharedBytes>)> done, bool is_punctual = false);
+                       Callback<void(Result<CallPayload>)> done, bool is_punctual = false);
   /// The earliest deadline that a client has set; Patience::kNever if there is none.
   env::MonotonicTime next_punctual_deadline() const;
   /// The request was not sent after all. A write is tried again.
@@ -80,7 +81,7 @@ class RequestTable {
     bool is_punctual = false;
     std::optional<env::MonotonicTime> replaced_at;
     std::optional<PendingWrite> write;
-    Callback<void(Result<SharedBytes>)> question;
+    Callback<void(Result<CallPayload>)> question;
   };
   static void end(Pending pending, Status status);
   template <class Predicate>

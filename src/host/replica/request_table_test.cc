@@ -38,7 +38,7 @@ TEST_F(ForwardingTest, RequestId_OfAnyRandomNumber_NamesItsWorkerAndIsNoCall) {
   for (const uint64_t random : {uint64_t{0}, uint64_t{1} << 47, ~uint64_t{0}}) {
     RequestTable forwarding(63, random, nullptr);
     for (int i = 0; i < 3; ++i) {
-      const uint64_t id = forwarding.add_request(NodeId(2), {1'000}, [](Result<SharedBytes>) {});
+      const uint64_t id = forwarding.add_request(NodeId(2), {1'000}, [](Result<CallPayload>) {});
       EXPECT_EQ(worker_of_request(id), 63u);
       EXPECT_LT(id, uint64_t{1} << 63);
     }
@@ -49,8 +49,8 @@ TEST_F(ForwardingTest, RequestId_OfTheNextProcess_IsAnother) {
   RequestTable next(3, 18'000'000, nullptr);
   std::set<uint64_t> ids;
   for (int i = 0; i < 1'000; ++i) {
-    ids.insert(forwarding_.add_request(NodeId(2), {1'000}, [](Result<SharedBytes>) {}));
-    ids.insert(next.add_request(NodeId(2), {1'000}, [](Result<SharedBytes>) {}));
+    ids.insert(forwarding_.add_request(NodeId(2), {1'000}, [](Result<CallPayload>) {}));
+    ids.insert(next.add_request(NodeId(2), {1'000}, [](Result<CallPayload>) {}));
   }
   EXPECT_EQ(ids.size(), 2'000u);
 }
@@ -128,8 +128,8 @@ TEST_F(ForwardingTest, Disconnected_NeverConnected_IsTriedAgain) {
 
 TEST_F(ForwardingTest, Expire_NoAnswer_IsUnknown) {
   forwarding_.add_write(GroupId(1), NodeId(2), make());
-  Result<SharedBytes> asked = SharedBytes{};
-  forwarding_.add_request(NodeId(2), {500}, [&](Result<SharedBytes> r) { asked = std::move(r); });
+  Result<CallPayload> asked = CallPayload();
+  forwarding_.add_request(NodeId(2), {500}, [&](Result<CallPayload> r) { asked = std::move(r); });
   forwarding_.expire({600}, was_sent);
   EXPECT_EQ(asked.status().code(), StatusCode::kUnknownOutcome);
   EXPECT_TRUE(results_.empty());

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/mutex.h"
 #include "base/testing/scratch.h"
 #include "env/posix/posix_env.h"
@@ -50,8 +51,8 @@ class Slot {
 class EchoListener final : public testing::QuietListener {
  public:
   void on_request(NodeId, wire::Request request,
-                  Callback<void(StatusCode, SharedBytes)> respond) override {
-    respond(StatusCode::kOk, std::move(request.payload));
+                  Callback<void(StatusCode, CallPayload)> respond) override {
+    respond(StatusCode::kOk, {std::move(request.payload), std::move(request.tags)});
   }
   void on_fatal(const Status& status) override { ADD_FAILURE() << status.to_string(); }
 };

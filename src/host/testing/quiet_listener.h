@@ -1,6 +1,7 @@
 #pragma once
 // A listener that does nothing, for hosts without a controller.
 
+#include "base/call_payload.h"
 #include "host/listener.h"
 
 namespace multiraft::host::testing {
@@ -12,7 +13,7 @@ class QuietListener : public HostListener {
   void on_conf_state(GroupId, const raft::ConfState&) override {}
   void on_applied(GroupId, LogIndex) override {}
   void on_stray_message(GroupId, NodeId, ReplicaId, ReplicaId) override {}
-  void on_request(NodeId, wire::Request, Callback<void(StatusCode, SharedBytes)> respond) override {
+  void on_request(NodeId, wire::Request, Callback<void(StatusCode, CallPayload)> respond) override {
     respond(StatusCode::kNotFound, {});
   }
   void on_node_down(NodeId) override {}

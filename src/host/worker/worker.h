@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/lifetime.h"
 #include "base/prng.h"
 #include "host/disk/log_disk.h"
@@ -80,8 +81,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
   size_t transfer_leadership_away();
-  void ask(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
-           int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done);
+  void ask(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
+           int64_t timeout_ns, Callback<void(Result<CallPayload>)> done);
   /// The counters of this worker, without those of the transport.
   HostStats stats();
   void take_progress(ProgressChanges& out) { replicas_.take_progress(out); }
@@ -261,7 +262,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void deliver_early(GroupId group);
   void propose_for(const transport::Process& from, wire::Request request);
   void respond(const transport::Process& to, uint64_t request_id, StatusCode code,
-               SharedBytes payload);
+               CallPayload payload);
   bool is_withheld(const raft::Message& message);
 
   // Elections.

@@ -8,6 +8,7 @@
 #include "host/replica/propose_codec.h"
 #include "host/worker/worker.h"
 #include "nodes/node_table.h"
+#include "wire/call_tags.h"
 
 namespace multiraft::host {
 namespace {
@@ -16,6 +17,10 @@ namespace {
 bool counts_as_ack(raft::MessageType type) {
   return type == raft::MessageType::kAppResp || type == raft::MessageType::kHeartbeatResp ||
          type == raft::MessageType::kVoteResp || type == raft::MessageType::kPreVoteResp;
+}
+
+wire::Response response_with(uint64_t id, StatusCode code, CallPayload payload) {
+  return {id, code, std::move(payload.body), 0, std::move(payload.tags)};
 }
 
 }  // namespace
@@ -94,6 +99,12 @@ void Worker::deliver_early(GroupId group) {
 
 void Worker::on_request(const transport::Process& from, wire::Request request) {
   if (!running()) return;
+  if (const Status known = wire::check_required_tags(request.tags); !known) {
+    return respond(from, request.id, known.code(),
+                   request.kind == wire::RequestKind::kPropose
+                       ? encode_write_result(WriteResult::failure(known))
+                       : SharedBytes::copy_of(known.message()));
+  }
   if (request.kind == wire::RequestKind::kPropose) {
     Worker& owner = node_.owner_of(request.group);
     if (&owner == this) {
@@ -109,10 +120,10 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
     return;
   }
   auto send = [this, from, id = request.id, kind = request.kind](StatusCode code,
-                                                                 SharedBytes payload) {
+                                                                 CallPayload payload) {
     if (kind != wire::RequestKind::kKeys) return respond(from, id, code, std::move(payload));
     if (!running()) return;
-    if (transport_->send(from, wire::Response{id, code, std::move(payload)})) {
+    if (transport_->send(from, response_with(id, code, std::move(payload)))) {
       return schedule_.turn_soon();
     }
     // Short answers have a queue of their own. This one saves the other node from a timeout.
@@ -178,9 +189,9 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
 }
 
 void Worker::respond(const transport::Process& to, uint64_t request_id, StatusCode code,
-                     SharedBytes payload) {
+                     CallPayload payload) {
   if (!running()) return;
-  transport_->send(to, wire::Response{request_id, code, std::move(payload)});
+  transport_->send(to, response_with(request_id, code, std::move(payload)));
   schedule_.turn_soon();
 }
 

@@ -181,8 +181,8 @@ size_t Worker::transfer_leadership_away() {
   return busy;
 }
 
-void Worker::ask(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
-                 int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) {
+void Worker::ask(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
+                 int64_t timeout_ns, Callback<void(Result<CallPayload>)> done) {
   const env::MonotonicTime deadline = now() + timeout_ns;
   const bool is_punctual = patience.timeout_ms != 0;
   const uint64_t id = requests_.add_request(node, deadline, std::move(done), is_punctual);
@@ -192,7 +192,8 @@ void Worker::ask(PeerPatience patience, NodeId node, wire::RequestKind kind, Sha
   request.leader_wait_ms = patience.leader_wait_ms;
   request.id = id;
   request.kind = kind;
-  request.payload = std::move(payload);
+  request.payload = std::move(payload.body);
+  request.tags = std::move(payload.tags);
   if (const Status sent = transport_->send(node, std::move(request)); !sent) {
     requests_.refused(id, sent);
     return;

@@ -127,23 +127,23 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
       continue;
     }
     ranges.peers.ask(node.first, encode_cut_request(part), timeout_ns,
-                     [all](const Result<SharedBytes>& answer) {
+                     [all](const Result<CallPayload>& answer) {
                        std::optional<RangeReports> reports;
-                       if (answer) reports = decode_cut_reports(answer->view());
+                       if (answer) reports = decode_cut_reports(answer->body.view());
                        all->take(std::move(reports).value_or(RangeReports()));
                      });
   }
 }
 
-void serve_cut_round(RangeCaller& ranges, const SharedBytes& request,
-                     Callback<void(Result<SharedBytes>)> done) {
-  std::optional<service::CutRequest> decoded = decode_cut_request(request.view());
+void serve_cut_round(RangeCaller& ranges, const CallPayload& request,
+                     Callback<void(Result<CallPayload>)> done) {
+  std::optional<service::CutRequest> decoded = decode_cut_request(request.body.view());
   if (!decoded || ranges.service.range_history() == nullptr) {
     return done(Status(StatusCode::kInvalidArgument, "the request for a cut is malformed"));
   }
   take_part_here(ranges, std::move(*decoded),
                  [done = std::move(done)](const RangeReports& reports) mutable {
-                   done(encode_cut_reports(reports));
+                   done(CallPayload(encode_cut_reports(reports)));
                  });
 }
 

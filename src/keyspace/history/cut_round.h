@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "keyspace/range_caller.h"
 #include "service/history/range_history.h"
 
@@ -36,7 +37,7 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
                    Callback<void(RangeReports)> done);
 
 /// Answers a round that another node has sent.
-void serve_cut_round(RangeCaller& ranges, const SharedBytes& request,
-                     Callback<void(Result<SharedBytes>)> done);
+void serve_cut_round(RangeCaller& ranges, const CallPayload& request,
+                     Callback<void(Result<CallPayload>)> done);
 
 }  // namespace multiraft::keyspace

@@ -13,10 +13,10 @@ using std::string_view_literals::operator""sv;
 
 TEST(FeedMessages, ModeAndFeeds_PrecedeTheRequest_OnlyIfTheyAreNeeded) {
   RangeRequest request{.kind = RangeRequest::Kind::kChanges, .span = {"a", "b"}};
-  const std::string plain(encode_request(request, {}).view());
+  const std::string plain(encode_request(request, {}).body.view());
   request.changes.mode = kv::ChangesMode::kChangedKeys;
   request.changes.feeds = {7};
-  const SharedBytes bytes = encode_request(request, {});
+  const SharedBytes bytes = encode_request(request, {}).body;
   EXPECT_EQ(bytes.view(), std::string("\x28\1\1\0\0\0\7\0\0\0\0\0\0\0"sv) + plain);
   const Result<RangeRequest> decoded = decode_request(bytes);
   ASSERT_TRUE(decoded.is_ok());

@@ -93,25 +93,25 @@ void take_census(RangeCaller& ranges, CensusQuery query, Callback<void(Census)> 
     for (const Census::Entry& entry : part.entries) open->tally.add(entry.pin, entry.bytes);
     if (--open->nodes == 0) open->done(open->tally.take());
   };
-  const SharedBytes request = SharedBytes::copy_of(encode_census_query(query));
+  const CallPayload request = SharedBytes::copy_of(encode_census_query(query));
   for (const auto& each : replicas_of_span(ranges.service, query.start, query.end)) {
     const NodeId node = each.first;
     if (node == ranges.service.node() || ranges.is_stopped() || ranges.peers.is_silent(node))
       continue;
     ++open->nodes;
-    ranges.peers.ask(node, request, kCensusTimeoutNs, [take](const Result<SharedBytes>& answer) {
-      take((answer ? decode_census(answer->view()) : std::nullopt).value_or(Census()));
+    ranges.peers.ask(node, request, kCensusTimeoutNs, [take](const Result<CallPayload>& answer) {
+      take((answer ? decode_census(answer->body.view()) : std::nullopt).value_or(Census()));
     });
   }
   take_census_here(ranges, query, take);
 }
 
-void serve_census(RangeCaller& ranges, const SharedBytes& request,
-                  Callback<void(Result<SharedBytes>)> done) {
-  const std::optional<CensusQuery> query = decode_census_query(request.view());
+void serve_census(RangeCaller& ranges, const CallPayload& request,
+                  Callback<void(Result<CallPayload>)> done) {
+  const std::optional<CensusQuery> query = decode_census_query(request.body.view());
   if (!query) return done(Status(StatusCode::kInvalidArgument, "the query is malformed"));
   take_census_here(ranges, *query, [done = std::move(done)](const Census& census) mutable {
-    done(SharedBytes::copy_of(encode_census(census)));
+    done(CallPayload(SharedBytes::copy_of(encode_census(census))));
   });
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/call_operations.h"
+#include "base/call_payload.h"
 #include "keyspace/history/cut_round.h"
 #include "kv/pins/pin.h"
 
@@ -42,8 +43,8 @@ void take_census(RangeCaller& ranges, CensusQuery query, Callback<void(Census)> 
 inline bool is_census_query(std::string_view request) {
   return has_operation(request, keys_operation::kCensus);
 }
-void serve_census(RangeCaller& ranges, const SharedBytes& request,
-                  Callback<void(Result<SharedBytes>)> done);
+void serve_census(RangeCaller& ranges, const CallPayload& request,
+                  Callback<void(Result<CallPayload>)> done);
 
 // -- The decoders return nullopt for malformed bytes.
 std::string encode_census_query(const CensusQuery& query);

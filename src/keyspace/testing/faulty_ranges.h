@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/cluster_version.h"
 #include "base/prng.h"
 #include "env/sim/sim_environment.h"
@@ -71,8 +72,8 @@ class FaultyRanges {
     bool is_silent(NodeId) const override {
       return world_.suspects_coordinator || world_.random.chance(world_.faults * 5);
     }
-    void ask(NodeId, SharedBytes request, int64_t,
-             Callback<void(Result<SharedBytes>)> done) override {
+    void ask(NodeId, CallPayload request, int64_t,
+             Callback<void(Result<CallPayload>)> done) override {
       Task serve = [this, request, done = std::move(done)]() mutable {
         world_.coordinator.router.serve(id_, request, std::move(done));
       };

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
@@ -60,8 +61,8 @@ class WatchedCluster {
     uint32_t cluster_version() const override { return cluster_.version; }
     bool is_silent(NodeId other) const override { return cluster_.silent.contains(other.value); }
     std::string host_of(NodeId) const override { return {}; }
-    void ask(NodeId other, SharedBytes request, int64_t timeout_ns,
-             Callback<void(Result<SharedBytes>)> done) override {
+    void ask(NodeId other, CallPayload request, int64_t timeout_ns,
+             Callback<void(Result<CallPayload>)> done) override {
       ++polls;
       if (is_send_queue_full) {
         return cluster_.executor->post([done = std::move(done)]() mutable {
@@ -69,9 +70,9 @@ class WatchedCluster {
         });
       }
       auto waiting = std::make_shared<decltype(done)>(std::move(done));
-      const auto answer = [this, waiting](Result<SharedBytes> bytes) {
-        if (bytes) longest_answer = std::max(longest_answer, bytes->size());
-        if (bytes && bytes->size() > limits::kMiB) ++large_answers;
+      const auto answer = [this, waiting](Result<CallPayload> bytes) {
+        if (bytes) longest_answer = std::max(longest_answer, bytes->body.size());
+        if (bytes && bytes->body.size() > limits::kMiB) ++large_answers;
         if (*waiting) std::exchange(*waiting, nullptr)(std::move(bytes));
       };
       cluster_.executor->run_at(cluster_.env.clock().now() + timeout_ns, [answer] {
@@ -80,15 +81,15 @@ class WatchedCluster {
       cluster_.executor->post([this, other, request = std::move(request), answer] {
         if (cluster_.frozen.contains(other.value)) return;
         cluster_[other.value].watches.serve(
-            NodeId(id_), request, [this, other, answer](Result<SharedBytes> bytes) {
+            NodeId(id_), request, [this, other, answer](Result<CallPayload> bytes) {
               if (cluster_.frozen.contains(other.value)) return;
               if (cluster_.loses_answer()) bytes = Status(StatusCode::kUnknownOutcome, "lost");
-              const size_t size = bytes ? bytes->size() : 0;
+              const size_t size = bytes ? bytes->body.size() : 0;
               cluster_.in_transit += size;
               cluster_.in_transit_max = std::max(cluster_.in_transit_max, cluster_.in_transit);
               Task arrive = [this, size, answer, bytes = std::move(bytes)] {
                 cluster_.in_transit -= size;
-                answer(bytes ? SharedBytes::copy_of(*bytes) : bytes);
+                answer(bytes ? CallPayload(SharedBytes::copy_of(bytes->body), bytes->tags) : bytes);
               };
               const auto delay_ns = cluster_.ns_per_byte * static_cast<int64_t>(size);
               if (delay_ns == 0) return cluster_.executor->post(std::move(arrive));

@@ -12,7 +12,7 @@ namespace {
 constexpr int64_t kQuestionTimeoutNs = env::kSecond;
 
 void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t about,
-                  Callback<void(Result<SharedBytes>)> done) {
+                  Callback<void(Result<CallPayload>)> done) {
   const std::string request = encode_fields(question, about);
   if (node == ranges.service.node()) {
     return done(answer_question(*ranges.options.transactions, wall_time_of(ranges.clock), request));
@@ -45,16 +45,16 @@ std::string encode_lock_report(const kv::TxnRows& rows, kv::WallTime now) {
 void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
                     Callback<void(bool)> done) {
   ask_question(ranges, coordinator.node, keys_operation::kIsRunning, coordinator.attempt,
-               [done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-                 done(answer && answer->view() == "\x01");
+               [done = std::move(done)](const Result<CallPayload>& answer) mutable {
+                 done(answer && answer->body.view() == "\x01");
                });
 }
 
 void Router::locks(const Caller& caller, GroupId range, NodeId node,
                    Callback<void(Result<LockReport>)> done) {
   if (ranges_->options.transactions == nullptr) return done(LockReport());
-  auto answered = [caller, done = std::move(done)](const Result<SharedBytes>& answer) mutable {
-    Result<LockReport> report = answer ? decode_lock_report(*answer) : answer.status();
+  auto answered = [caller, done = std::move(done)](const Result<CallPayload>& answer) mutable {
+    Result<LockReport> report = answer ? decode_lock_report(answer->body) : answer.status();
     if (!report) return done(std::move(report));
     for (LockReport::Held& held : report->oldest) {
       for (std::string* key : {&held.key, &held.home}) {
@@ -72,7 +72,7 @@ bool is_question(std::string_view request) {
          has_operation(request, keys_operation::kLocks);
 }
 
-Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now,
+Result<CallPayload> answer_question(Transactions& transactions, kv::WallTime now,
                                     std::string_view request) {
   uint8_t question = 0;
   uint64_t about = 0;
@@ -80,14 +80,14 @@ Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now
     return Status(StatusCode::kInvalidArgument, "a malformed question");
   }
   if (question == keys_operation::kIsRunning) {
-    return SharedBytes::copy_of(encode_fields(transactions.is_running(about)));
+    return CallPayload(SharedBytes::copy_of(encode_fields(transactions.is_running(about))));
   }
   std::string report = encode_lock_report({}, now);
   for (const auto& table : transactions.tables().busy()) {
     if (table->group().value != about) continue;
     table->inspect([&](const kv::TxnRows& rows) { report = encode_lock_report(rows, now); });
   }
-  return SharedBytes::copy_of(report);
+  return CallPayload(SharedBytes::copy_of(report));
 }
 
 Result<LockReport> decode_lock_report(std::string_view bytes) {

@@ -1,6 +1,7 @@
 #pragma once
 // What nodes ask each other about transactions, besides their steps (docs/formats/wire.md).
 
+#include "base/call_payload.h"
 #include "keyspace/range_caller.h"
 #include "keyspace/txn/transactions.h"
 
@@ -12,7 +13,7 @@ void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
 
 bool is_question(std::string_view request);
 /// kInvalidArgument if it is malformed.
-Result<SharedBytes> answer_question(Transactions& transactions, kv::WallTime now,
+Result<CallPayload> answer_question(Transactions& transactions, kv::WallTime now,
                                     std::string_view request);
 Result<LockReport> decode_lock_report(std::string_view bytes);
 

@@ -35,12 +35,12 @@ class PollServer::Session {
 
   void take(Poll poll, Done done) {
     MR_ASSERT(is_next(poll));
-    if (waiting_) answer(encode_updates({}));
+    if (waiting_) answer(CallPayload(encode_updates({})));
     unconfirmed_ = {};
     sequence_ = poll.sequence;
     bytes_max_ = poll.bytes_max;
     waiting_ = std::move(done);
-    set_timer(kWaitNs, [this] { answer(encode_updates({})); });
+    set_timer(kWaitNs, [this] { answer(CallPayload(encode_updates({}))); });
     for (const PartId id : poll.removed) parts_.remove(id);
     for (PartRequest& part : poll.added) parts_.add(std::move(part));
     for (const PartId id : poll.reported) parts_.report_position(id);
@@ -94,7 +94,7 @@ class PollServer::Session {
       return {};
     }
     SharedBytes encoded = encode_updates(std::exchange(updates_, {}).parts);
-    answer(encoded);
+    answer(CallPayload(encoded));
     if (encoded.size() >= AnswerPacer::kPacedBytesMin) {
       unconfirmed_ = encoded;
       set_timer(kReceiptNs, [this] {
@@ -105,7 +105,7 @@ class PollServer::Session {
     return encoded;
   }
 
-  void answer(Result<SharedBytes> result) {
+  void answer(Result<CallPayload> result) {
     MR_ASSERT_MSG(waiting_ != nullptr, "a poll gets two responses");
     expire_later();
     std::exchange(waiting_, nullptr)(std::move(result));
@@ -141,8 +141,8 @@ class PollServer::Session {
 PollServer::PollServer(const WatchHub& hub) : hub_(hub), pacer_(hub) {}
 PollServer::~PollServer() = default;
 
-void PollServer::serve(NodeId from, const SharedBytes& request, Done done) {
-  std::optional<Poll> poll = decode_poll(request.view());
+void PollServer::serve(NodeId from, const CallPayload& request, Done done) {
+  std::optional<Poll> poll = decode_poll(request.body.view());
   if (!poll) return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
   const uint64_t id = poll->session;
   if (poll->sequence == 1 && !sessions_.contains(id) && !hub_.is_stopped) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 
+#include "base/call_payload.h"
 #include "base/task.h"
 #include "keyspace/answer_pacer.h"
 #include "keyspace/watch/watch_hub.h"
@@ -18,7 +19,7 @@ namespace multiraft::keyspace {
 /// the same connection, and so at the same worker.
 class PollServer {
  public:
-  using Done = Callback<void(Result<SharedBytes>)>;
+  using Done = Callback<void(Result<CallPayload>)>;
 
   /// A poll without updates returns after this time.
   static constexpr int64_t kWaitNs = 10 * env::kSecond;
@@ -33,7 +34,7 @@ class PollServer {
   ~PollServer();
 
   /// Every error ends the session.
-  void serve(NodeId from, const SharedBytes& request, Done done);
+  void serve(NodeId from, const CallPayload& request, Done done);
   /// Ends all sessions.
   void stop();
 

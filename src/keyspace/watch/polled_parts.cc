@@ -23,7 +23,7 @@ constexpr size_t kBusyResponseBytes = 512;
 constexpr size_t kAddedPerPollMax = 1'024;
 constexpr int64_t kFirstEndRetryNs = 100 * env::kMillisecond;
 
-bool is_refused_poll(const Result<SharedBytes>& answer) {
+bool is_refused_poll(const Result<CallPayload>& answer) {
   return !answer && answer.status().code() == StatusCode::kOverloaded;
 }
 
@@ -31,7 +31,7 @@ bool is_refused_poll(const Result<SharedBytes>& answer) {
 /// too. The other node would keep the memory of the session until it expires, so this retries.
 void end_session(WatchHub& hub, NodeId node, uint64_t session, int64_t retry_ns) {
   if (hub.is_stopped) return;
-  auto retry_if_refused = [&hub, node, session, retry_ns](const Result<SharedBytes>& answer) {
+  auto retry_if_refused = [&hub, node, session, retry_ns](const Result<CallPayload>& answer) {
     if (!is_refused_poll(answer) || hub.is_stopped || retry_ns >= PollServer::kIdleNs / 2) return;
     hub.after(retry_ns, if_alive(hub.weak_from_this(), [&hub, node, session, retry_ns] {
                 end_session(hub, node, session, 2 * retry_ns);
@@ -81,7 +81,7 @@ void PolledParts::poll(size_t bytes_max) {
     poll.added.push_back(std::move(added_.front()));
   }
   hub_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
-                 if_alive(lifetime_, [this, sequence = sent_](Result<SharedBytes> answer) {
+                 if_alive(lifetime_, [this, sequence = sent_](Result<CallPayload> answer) {
                    // If the only poll was refused, the other node has no session to end.
                    if (sent_ == 1 && is_refused_poll(answer)) sent_ = 0;
                    is_broken_ |= !keep(sequence, std::move(answer));
@@ -89,11 +89,11 @@ void PolledParts::poll(size_t bytes_max) {
                  }));
 }
 
-bool PolledParts::keep(uint64_t sequence, Result<SharedBytes> answer) {
+bool PolledParts::keep(uint64_t sequence, Result<CallPayload> answer) {
   if (!answer) return false;
-  is_busy_ = answer->size() >= kBusyResponseBytes;
+  is_busy_ = answer->body.size() >= kBusyResponseBytes;
   if (!is_busy_) reserved_.reset();
-  std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(*answer), hub_.budget);
+  std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(answer->body), hub_.budget);
   if (!updates) return false;
   answers_[sequence] = std::move(*updates);
   return true;

@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/lifetime.h"
 #include "keyspace/watch/part_source.h"
 #include "keyspace/watch/watch_hub.h"
@@ -30,7 +31,7 @@ class PolledParts final : public PartSource {
  private:
   void poll(size_t bytes_max);
   /// False if the answer cannot be used.
-  bool keep(uint64_t sequence, Result<SharedBytes> answer);
+  bool keep(uint64_t sequence, Result<CallPayload> answer);
 
   WatchHub& hub_;
   const NodeId node_;

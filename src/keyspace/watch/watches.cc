@@ -85,8 +85,8 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   hub_->opening[number] = std::move(watch);
 }
 
-void Watches::serve(NodeId from, const SharedBytes& request,
-                    Callback<void(Result<SharedBytes>)> done) {
+void Watches::serve(NodeId from, const CallPayload& request,
+                    Callback<void(Result<CallPayload>)> done) {
   server_->serve(from, request, std::move(done));
 }
 

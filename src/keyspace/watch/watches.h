@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "keyspace/router.h"
 #include "kv/change_observer.h"
 #include "kv/pins/history_reads.h"
@@ -126,7 +127,7 @@ class Watches {
   // -- For the node.
 
   /// Answers a poll that the watches of another node have sent with Peers::ask().
-  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  void serve(NodeId from, const CallPayload& request, Callback<void(Result<CallPayload>)> done);
   /// Ends all watches, also those of other nodes, and refuses later ones. Call it before the
   /// executor is destroyed; on any thread once the executor has ended. Idempotent.
   void stop();

@@ -356,7 +356,7 @@ TEST_F(WatchesTest, PollThatReusesTheIdOfAPart_IsNotServedBeforeTheNewPartIsOpen
   const auto responses = std::make_shared<size_t>(0);
   const auto send = [&](const Poll& poll) {
     cluster_[1].watches.serve(NodeId(4), encode_poll(poll),
-                              [responses](const Result<SharedBytes>&) { ++*responses; });
+                              [responses](const Result<CallPayload>&) { ++*responses; });
     wait();
   };
   const PartRequest part{7, kFirstRangeGroup, "", "", std::nullopt};

@@ -277,14 +277,14 @@ void Agent::report(const Swim::Event& event) {
 
 void Agent::exchange(NodeId with) {
   options_.ask(with, payload_of(kDigest, encode(swim_->digest())), *thread_,
-               [this, with](const Result<SharedBytes>& answer) {
+               [this, with](const Result<CallPayload>& answer) {
                  if (!stopped_) exchanged(with, answer);
                });
 }
 
-void Agent::exchanged(NodeId with, const Result<SharedBytes>& answer) {
+void Agent::exchanged(NodeId with, const Result<CallPayload>& answer) {
   Delta delta;
-  if (!answer || !decode(answer->view(), delta)) {
+  if (!answer || !decode(answer->body.view(), delta)) {
     swim_->exchange_failed(env_.clock().now());
     return settle();
   }
@@ -292,10 +292,10 @@ void Agent::exchanged(NodeId with, const Result<SharedBytes>& answer) {
   const Delta rest = swim_->absorb(env_.clock().now(), delta);
   settle();
   if (rest.updates == Updates()) return;
-  options_.ask(with, payload_of(kDelta, encode(rest)), *thread_, [](const Result<SharedBytes>&) {});
+  options_.ask(with, payload_of(kDelta, encode(rest)), *thread_, [](const Result<CallPayload>&) {});
 }
 
-void Agent::on_exchange(SharedBytes payload, Callback<void(StatusCode, SharedBytes)> respond) {
+void Agent::on_exchange(SharedBytes payload, Callback<void(StatusCode, CallPayload)> respond) {
   thread_->post([this, payload = std::move(payload), respond = std::move(respond)]() mutable {
     if (stopped_)
       return respond(StatusCode::kUnavailable, SharedBytes::copy_of("this node is shutting down"));

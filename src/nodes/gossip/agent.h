@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/call_payload.h"
 #include "base/mutex.h"
 #include "env/env.h"
 #include "multiraft/bytes.h"
@@ -44,7 +45,7 @@ struct AgentOptions {
   bool has_former_nodes = false;
   /// Sends a payload to on_exchange() of another node, over the transport, and returns the answer.
   /// Called on the agent's thread, which also receives the answer.
-  std::function<void(NodeId, SharedBytes, env::Executor&, Callback<void(Result<SharedBytes>)>)> ask;
+  std::function<void(NodeId, SharedBytes, env::Executor&, Callback<void(Result<CallPayload>)>)> ask;
   /// Writes a line to the operator's log. Called on the agent's thread.
   std::function<void(bool is_warning, const std::string&)> log;
 };
@@ -88,7 +89,7 @@ class Agent {
   /// The transport has lost contact to the node.
   void doubt(NodeId node);
   /// Handles the exchange that another node has started.
-  void on_exchange(SharedBytes payload, Callback<void(StatusCode, SharedBytes)> respond);
+  void on_exchange(SharedBytes payload, Callback<void(StatusCode, CallPayload)> respond);
   AgentStats stats() const;
   env::Executor& executor() { return *thread_; }
 
@@ -108,7 +109,7 @@ class Agent {
   void publish(const Swim::Member& member, bool facts_changed);
   void report(const Swim::Event& event);
   void exchange(NodeId with);
-  void exchanged(NodeId with, const Result<SharedBytes>& answer);
+  void exchanged(NodeId with, const Result<CallPayload>& answer);
   void watch_datagrams(env::MonotonicTime now);
   void count();
 

@@ -31,7 +31,7 @@ struct TestLinks::Node {
 
 class TestLinks::WorkerPeers final : public keyspace::Peers {
  public:
-  using Done = Callback<void(Result<SharedBytes>)>;
+  using Done = Callback<void(Result<CallPayload>)>;
 
   WorkerPeers(std::shared_ptr<Node> node, size_t worker)
       : node_(std::move(node)), worker_(worker) {}
@@ -39,12 +39,12 @@ class TestLinks::WorkerPeers final : public keyspace::Peers {
   uint32_t cluster_version() const override { return node_->cluster_version; }
   bool is_silent(NodeId) const override { return false; }
   std::string host_of(NodeId) const override { return "127.0.0.1"; }
-  void ask(NodeId id, SharedBytes request, int64_t timeout_ns, Done done) override {
+  void ask(NodeId id, CallPayload request, int64_t timeout_ns, Done done) override {
     ask_within({}, id, std::move(request), timeout_ns, std::move(done));
   }
 
   /// Requests have no timeout here, because ctest ends a test that hangs.
-  void ask_within(host::PeerPatience patience, NodeId id, SharedBytes request, int64_t,
+  void ask_within(host::PeerPatience patience, NodeId id, CallPayload request, int64_t,
                   Done done) override {
     const size_t number = node_->requests++;
     // `done` stays here, so that it is called and destroyed on the thread of its worker.
@@ -58,7 +58,7 @@ class TestLinks::WorkerPeers final : public keyspace::Peers {
       if (is_lost) --node_->responses_to_lose;
     }
     const auto respond = [this, node = node_, worker = worker_, number,
-                          is_lost](Result<SharedBytes> response) {
+                          is_lost](Result<CallPayload> response) {
       if (is_lost) response = Status(StatusCode::kUnknownOutcome, "the connection broke");
       node->post(worker, [this, number, response = std::move(response)](keyspace::Router&) {
         waiting_.extract(number).mapped()(response);

@@ -34,6 +34,7 @@ InboundConnection::InboundConnection(std::shared_ptr<Context> context, uint32_t 
       reader_(*stream_, *this, kReadBufferBytes),
       writer_(*stream_),
       ack_timer_(*context_->options.workers[worker]) {
+  contact_.announce(hello.cluster_version_max);
   contact_.open(context_->now(), hello.incarnation);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "wire/call_tags.h"
 
 namespace multiraft::transport {
 namespace {
@@ -46,6 +47,7 @@ Status OutboundConnection::send(wire::Request request) {
   if (state_ == State::kClosed) {
     return {StatusCode::kUnavailable, "node " + to_string(node_) + " is not known"};
   }
+  MR_RETURN_IF_ERROR(wire::fit_request_tags(request.tags, contact_.announced_version()));
   const bool is_write = !is_urgent(request);
   if (is_write && !SendQueue::fits_frame(request)) {
     MR_COVERAGE("record larger than a frame");
@@ -67,6 +69,11 @@ Status OutboundConnection::send(wire::Request request) {
   return {StatusCode::kOverloaded, "too much data is waiting to be sent to node " +
                                        to_string(node_) +
                                        ": the request was not accepted; try again after a moment"};
+}
+
+bool OutboundConnection::send(wire::Response response) {
+  wire::fit_response_tags(response.tags, contact_.announced_version());
+  return queue(response);
 }
 
 void OutboundConnection::flush() {
@@ -142,6 +149,7 @@ void OutboundConnection::on_handshake_accepted(Connection connection) {
   stream_->prioritize();
   authenticated_ = dynamic_cast<const env::AuthenticatedStream*>(stream_.get());
   incarnation_ = connection.reply.incarnation;
+  contact_.announce(connection.reply.cluster_version_max);
   contact_.open(context_->now(), incarnation_);
   state_ = State::kReady;
   context_->nodes.answered_at(node_, address());

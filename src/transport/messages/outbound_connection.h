@@ -43,6 +43,7 @@ class OutboundConnection final : public FrameReader::Handler,
   }
   /// See WorkerTransport::send() and take_back().
   Status send(wire::Request request);
+  bool send(wire::Response response);
   bool take_back(uint64_t request_id) { return queue_.take_back(request_id); }
   /// Sends the queue, at once or after the write under way.
   void flush();

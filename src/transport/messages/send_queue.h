@@ -33,7 +33,7 @@ inline bool is_urgent(const wire::Request& request) {
   return request.kind != wire::RequestKind::kPropose && request.kind != wire::RequestKind::kKeys;
 }
 inline bool is_urgent(const wire::Response& response) {
-  return response.payload.size() <= limits::kKiB;
+  return response.payload.size() + response.tags.size() <= limits::kKiB;
 }
 
 /// Budgets that all queues of a worker share.

@@ -54,7 +54,10 @@ bool WorkerTransportImpl::take_back(NodeId to, uint64_t request_id) {
 bool WorkerTransportImpl::send(const Process& to, wire::Response response) {
   response.asker = to.incarnation;
   if ((response.id & kCallIdBit) != 0) return answer_call_(to.node, std::move(response));
-  return queue(to.node, response);
+  const auto found = outbound_.find(to.node.value);
+  if (found == outbound_.end() || !found->second->send(std::move(response))) return false;
+  flush_later(found->second);
+  return true;
 }
 
 std::vector<NodeId> WorkerTransportImpl::known_nodes() const {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "wire/call_tags.h"
+
 namespace multiraft::transport {
 namespace {
 
@@ -39,12 +41,14 @@ void RpcClient::start(const Callee& callee, int64_t timeout_ns) {
                        if_alive(weak_from_this(), [this](Result<Connection> connection) {
                          if (!done_) return;
                          if (!connection) return finish(connection.status());
-                         ask(std::move((*connection).stream));
+                         ask(std::move(*connection));
                        }));
 }
 
-void RpcClient::ask(std::unique_ptr<env::Stream> stream) {
-  stream_ = std::move(stream);
+void RpcClient::ask(Connection connection) {
+  stream_ = std::move(connection.stream);
+  const Status fits = wire::fit_request_tags(request_.tags, connection.reply.cluster_version_max);
+  if (!fits) return finish(fits);
   batch_.add(request_);
   // The reader sees errors as well.
   stream_->write(batch_.finish(), [self = shared_from_this()](const Status&) {});

@@ -30,13 +30,13 @@ class RpcClient final : public FrameReader::Handler,
   void on_end(const Status& status) override;
 
  private:
-  void ask(std::unique_ptr<env::Stream> stream);
+  void ask(Connection connection);
   void fail(const Status& why);
   void finish(Result<wire::Response> result);
 
   const std::shared_ptr<Context> context_;
   env::Executor& executor_;
-  const wire::Request request_;
+  wire::Request request_;
   Done done_;
   Timer timer_;
   std::shared_ptr<Connector> connector_;

@@ -8,6 +8,7 @@
 #include "transport/messages/worker_transport.h"
 #include "transport/timer.h"
 #include "wire/batch.h"
+#include "wire/call_tags.h"
 
 namespace multiraft::transport {
 namespace {
@@ -54,6 +55,7 @@ class RpcServer::Caller final : public FrameReader::Handler,
 
   void answer(wire::Response response) {
     response.id = asked_id_;
+    wire::fit_response_tags(response.tags, hello_.cluster_version_max);
     wire::BatchEncoder batch;
     if (!batch.fits(wire::record_bytes(response))) {
       response = {asked_id_, StatusCode::kTooLarge,
