@@ -46,8 +46,7 @@ struct Request {
   std::string content_type;  ///< Content type of `body`; empty if there is none.
   /// False: return the first answer, even if it asks to come back later (429, 503).
   bool retry = true;
-  /// For a write of keys below /v1: adds a random Idempotency-Key if the cluster can make retries
-  /// safe, which needs cluster version 4.
+  /// For a write of keys below /v1: adds a random Idempotency-Key, which makes retries safe.
   bool adds_idempotency_key = false;
   /// Gets the status and the fields of a response before a BodySink gets its first bytes. The
   /// reader of a watch finds Multiraft-History here, which it needs if the stream breaks.
@@ -97,7 +96,7 @@ struct Options {
   /// client keeps the cluster that it reaches first.
   std::string cluster_id{};
   /// Starts at a random endpoint, so that processes with the same endpoints spread their load. The
-  /// order of the endpoints still chooses the cluster, and applies if the nodes are of 0.3.0.
+  /// order of the endpoints still chooses the cluster.
   bool starts_at_random = false;
 };
 
@@ -112,7 +111,8 @@ class Client {
   /// Returns the answer whatever its status, unless a write is in doubt. Errors: kUnavailable:
   /// certainly not applied; kUnknownOutcome: a write was sent, and may have been applied;
   /// kWrongNode: not applied, because all endpoints lead to another cluster, as after a restore
-  /// into a new one. Then discard what you have read, and create a new client.
+  /// into a new one. Then discard what you have read, and create a new client. kUnsupported: not
+  /// sent, because the node is older than release 0.5.0.
   virtual Result<Response> call(Request request, BodySink sink = nullptr) = 0;
 };
 

@@ -27,6 +27,8 @@ struct Access {
   bool starts_at_random = false;  ///< As in Options.
   /// Null: the network resolves a name, and all its addresses count as one endpoint.
   std::shared_ptr<HostNames> names{};
+  /// Asks a node for its release before the first write, even if the write needs no cluster time.
+  bool checks_release = false;
 
   /// The addresses of the endpoints, as far as they have been looked up.
   size_t address_count() const;

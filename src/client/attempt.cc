@@ -89,7 +89,7 @@ void Attempt::start(Link idle, Events events) {
     link_ = std::move(idle);
     return send_request();
   }
-  // A node of 0.3.0 ignores Multiraft-Cluster, and would apply a write for any cluster. We do not
+  // A server that ignores Multiraft-Cluster would apply a write for any cluster. We do not
   // ask on every connection, because behind a proxy each request may reach a frozen node.
   if (kind_ == Kind::kProbe || !context_.access.cluster->is_given() ||
       context_.state_of(to_).has_our_cluster) {
@@ -158,35 +158,23 @@ void Attempt::connect(Request request, Handler handler) {
 }
 
 void Attempt::on_liveness(Result<Response> response) {
-  if (!response || response->status >= 500) return fail_confirmation(response);
-  context_.state_of(to_).note_response(*response, context_.env.clock().now() - sent_at_);
-  if (const std::string_view id = response->field(kClusterField); !id.empty()) {
-    return accept_cluster(id) ? send_request() : fail_in_other_cluster();
-  }
-  Request request = make_get("/v1/cluster");
-  for (const Field& field : request_.fields) {
-    if (has_name(field, kAuthorizationField)) request.fields.push_back(field);
-  }
-  authorize(request);
-  exchange(std::move(request), &Attempt::on_cluster_document);
-}
-
-void Attempt::on_cluster_document(Result<Response> response) {
-  const std::string_view id = response ? cluster_id_in(*response) : "";
-  if (id.empty()) return fail_confirmation(response);
-  return accept_cluster(id) ? send_request() : fail_in_other_cluster();
-}
-
-void Attempt::fail_confirmation(const Result<Response>& response) {
   if (!response) {
     is_transient_ = response.status().code() == StatusCode::kUnknownOutcome &&
                     !link_.connection->has_bad_response();
     return fail_unsent(response.status().message());
   }
-  is_transient_ = response->status >= 500;
-  const bool is_denied = response->status == 401 || response->status == 403;
-  fail_unsent("cannot confirm its cluster id: " + describe_refusal(*response) +
-              (is_denied ? "; upgrade the node, or use credentials with the role monitor" : ""));
+  if (response->status >= 500) {
+    is_transient_ = true;
+    return fail_unsent("cannot confirm its cluster id: " + describe_refusal(*response));
+  }
+  context_.state_of(to_).note_response(*response, context_.env.clock().now() - sent_at_);
+  const std::string_view id = response->field(kClusterField);
+  if (id.empty()) {
+    return fail_unsent(
+        "it names no cluster in its response to GET /livez: check that it is a node of 0.5.0 or "
+        "later that has joined the cluster");
+  }
+  return accept_cluster(id) ? send_request() : fail_in_other_cluster();
 }
 
 void Attempt::send_request() {

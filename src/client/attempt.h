@@ -121,8 +121,6 @@ class Attempt {
   void connect(Request request, Handler handler);
   void cancel_timer();
   void on_liveness(Result<Response> response);
-  void on_cluster_document(Result<Response> response);
-  void fail_confirmation(const Result<Response>& response);
   void send_request();
   bool take_bytes(std::string_view bytes);
   void on_response(Result<Response> response);

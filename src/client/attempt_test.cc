@@ -123,19 +123,26 @@ TEST_F(AttemptTest, ReplacedCluster_IsNeverFollowed_AndIsToldFromAnOutage) {
   }
 }
 
-TEST_F(AttemptTest, GivenCluster_KeepsAWriteFromOthers_AlsoIfTheyAreOld) {
+TEST_F(AttemptTest, GivenCluster_KeepsAWriteFromOthers_AndFromServersThatNameNone) {
   ScriptedServer& other = serve("other", {answer(204)});
   other.fields = in_cluster("8");
-  ScriptedServer& old_other = serve("old-other", {answer(200, R"({"id":"8","node":1})")});
-  ScriptedServer& secretive = serve("secretive", {problem(403)});
-  serve("old-ours", {answer(200, R"({"id":"7","node":1})"), answer(204)});
-  connect_to({"dead", "other", "old-other", "secretive", "old-ours"}, given_cluster("7"));
-  EXPECT_EQ(call(put())->endpoint, "old-ours:9090");
+  ScriptedServer& nameless = serve("nameless", {answer(204)});
+  serve("ours", {answer(204)}).fields = in_cluster("7");
+  connect_to({"dead", "other", "nameless", "ours"}, given_cluster("7"));
+  EXPECT_EQ(call(put())->endpoint, "ours:9090");
   EXPECT_TRUE(other.requests.empty());
-  for (const ScriptedServer* old : {&old_other, &secretive}) {
-    ASSERT_EQ(old->requests.size(), 1U);
-    EXPECT_TRUE(old->requests[0].starts_with("GET /v1/cluster "));
-  }
+  EXPECT_TRUE(nameless.requests.empty());
+}
+
+TEST_F(AttemptTest, NodeOfAnOldRelease_GetsNoWrite_UntilItIsUpgraded) {
+  ScriptedServer& server = serve("a", {answer(204)});
+  server.probe_fields = "Multiraft-Served-By: 1\r\nMultiraft-Time: 7000000\r\n";
+  connect_to({"a"});
+  EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnsupported);
+  EXPECT_EQ(call(put_once()).status().code(), StatusCode::kUnsupported);
+  EXPECT_TRUE(server.requests.empty());
+  server.probe_fields += "Multiraft-Bundles: true\r\n";
+  EXPECT_EQ(call(put_once())->status, 204);
 }
 
 TEST_F(AttemptTest, GivenCluster_IsNotConfirmedAgainForAHedge) {

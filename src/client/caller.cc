@@ -65,6 +65,13 @@ policy::Refusal facts_of(const Request& request, const Response& response) {
           .may_retry = request.retry && !is_about_lost_keys(response)};
 }
 
+/// Since 0.5.0, a node sends Multiraft-Bundles with each response to GET /livez. A newer node in a
+/// cluster below version 6 refuses by itself what it cannot serve.
+bool shows_old_release(const Response& liveness) {
+  return liveness.status == 200 && !liveness.field("Multiraft-Served-By").empty() &&
+         liveness.field("Multiraft-Bundles").empty();
+}
+
 bool is_proxy_failure(const Response& response) {
   return response.status >= 500 && problem_code(response).empty();
 }
@@ -91,7 +98,11 @@ void Caller::call(Request request, BodySink sink, Done done) {
   MR_ASSERT(!done_);
   deadline_ = context_.env.clock().now() + context_.times.call_ns;
   choose_random_endpoint();
-  if (!wants_random_endpoint_ && (!needs_cluster_time(request) || cluster_time_.is_known())) {
+  const Access& access = context_.access;
+  const bool needs_release = (access.checks_release || has_met_old_release_) &&
+                             !changes_nothing(request) && !access.cluster->is_release_checked();
+  if (!wants_random_endpoint_ && !needs_release &&
+      (!needs_cluster_time(request) || cluster_time_.is_known())) {
     return begin(std::move(request), std::move(sink), std::move(done));
   }
   Request probe = make_get("/livez");
@@ -105,6 +116,15 @@ void Caller::call(Request request, BodySink sink, Done done) {
             return done(Status(StatusCode::kUnavailable,
                                response->endpoint + ": " + describe_refusal(*response)));
           }
+          if (shows_old_release(*response)) {
+            has_met_old_release_ = true;
+            return done(Status(
+                StatusCode::kUnsupported,
+                "the node at " + response->endpoint +
+                    " is older than release 0.5.0 (cluster version 6): "
+                    "upgrade the cluster, or use the multiraftctl or library of its release"));
+          }
+          context_.access.cluster->note_release_checked();
           if (response->status == 200) cluster_time_.note_probe();
           choose_random_endpoint();
           wants_random_endpoint_ = false;

@@ -92,8 +92,9 @@ class Caller {
   Position preferred_;  ///< The address that answered last, or the one after a failure.
   bool wants_random_endpoint_ =
       context_.access.starts_at_random && context_.access.may_have_alternatives();
-  bool wants_forwarding_ = false;  ///< The target of a redirect could not be reached.
-  int64_t last_response_ns_ = 0;   ///< How long the last attempt with a response has taken.
+  bool wants_forwarding_ = false;     ///< The target of a redirect could not be reached.
+  bool has_met_old_release_ = false;  ///< Its time is known, but writes must still probe.
+  int64_t last_response_ns_ = 0;      ///< How long the last attempt with a response has taken.
   ClusterTime cluster_time_{context_.env.clock()};
   Link idle_;
 

@@ -2,6 +2,7 @@
 // The one cluster that a client may use. An address can lead to another one: through a mistake in
 // the endpoints, a reused IP address, or a restore into a new cluster.
 
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -20,7 +21,7 @@ class ClusterPin {
   ClusterPin(std::string given_id, const std::vector<env::Address>& endpoints);
 
   bool is_given() const { return is_given_; }
-  /// Empty until a node has named its cluster. Nodes of 0.3.0 do not.
+  /// Empty until a node has named its cluster.
   std::string id() const;
   /// Records that a node at `address` has named the cluster `id`. False if that is another one.
   bool accept(std::string_view id, const env::Address& address, env::MonotonicTime now);
@@ -29,6 +30,9 @@ class ClusterPin {
   bool is_suspect(const env::Address& endpoint) const;
   /// True if all endpoints keep naming other clusters, so that waiting will not help.
   bool is_replaced() const;
+  /// True once a probe has not shown a release that is too old.
+  bool is_release_checked() const { return is_release_checked_; }
+  void note_release_checked() { is_release_checked_ = true; }
 
  private:
   /// The responses that have named other clusters since the last one that named ours.
@@ -40,6 +44,7 @@ class ClusterPin {
   };
 
   const bool is_given_;
+  std::atomic<bool> is_release_checked_{false};
   mutable Mutex mutex_;
   std::string id_ MR_GUARDED_BY(mutex_);
   std::vector<Mismatches> mismatches_ MR_GUARDED_BY(mutex_);

@@ -46,10 +46,6 @@ std::string describe_refusal(const Response& response) {
                        : " (" + std::string(code) + ")");
 }
 
-std::string_view cluster_id_in(const Response& response) {
-  return response.status == 200 ? word_in(response.body, "id") : std::string_view();
-}
-
 /// The text is OpenSSL's name for the alert. An earlier attempt in doubt makes the outcome unknown.
 bool is_revoked_certificate(const Status& failure) {
   return failure.code() == StatusCode::kUnavailable &&

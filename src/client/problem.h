@@ -20,7 +20,5 @@ bool is_not_applied(const Response& response);
 std::string describe_refusal(const Response& response);
 /// True if a node has refused the client certificate as revoked, so that no retry can help.
 bool is_revoked_certificate(const Status& failure);
-/// The id in a response to GET /v1/cluster, as a view into the body. Empty if there is none.
-std::string_view cluster_id_in(const Response& response);
 
 }  // namespace multiraft::client
