@@ -9,11 +9,6 @@
 
 namespace multiraft::api {
 
-void append_quoted(std::string& out, std::string_view text) {
-  responses::BytesText::escaped(text).append_to(out += '"');
-  out += '"';
-}
-
 void append_bytes(std::string& out, std::string_view name, std::string_view bytes) {
   const responses::BytesText text(bytes);
   text.open_field(out, name);

@@ -8,8 +8,6 @@
 
 namespace multiraft::api {
 
-/// Appends a JSON string. `text` must be UTF-8.
-void append_quoted(std::string& out, std::string_view text);
 /// Appends "key":"..." for UTF-8, otherwise "key_base64":"...". `name` must need no escapes.
 void append_bytes(std::string& out, std::string_view name, std::string_view bytes);
 /// Appends "etag":"7". 64-bit numbers are strings, because a JSON number may lose digits.

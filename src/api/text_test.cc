@@ -2,13 +2,15 @@
 
 #include <gtest/gtest.h>
 
+#include "responses/bytes_text.h"
+
 namespace multiraft::api {
 namespace {
 
 std::string quoted(std::string_view text) {
   std::string out;
-  append_quoted(out, text);
-  return out;
+  responses::BytesText::escaped(text).append_to(out);
+  return '"' + out + '"';
 }
 
 TEST(Text_Quoted, EscapesWhatJsonDemands) {
@@ -44,8 +46,7 @@ TEST(Text, Escape_AtAnyPositionOfALongText_IsFound) {
   for (size_t at = 0; at < 100; ++at) {
     const std::string before(at, 'a');
     const std::string after(99 - at, 'b');
-    std::string out;
-    append_quoted(out, before + '\n' + after + '"');
+    const std::string out = quoted(std::string_view(before + '\n' + after + '"'));
     EXPECT_EQ(out, '"' + before + "\\u000a" + after + "\\\"\"");
   }
 }
