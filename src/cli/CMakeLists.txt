@@ -9,7 +9,7 @@ mr_module(cli COLD
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
           rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc conditions.cc
           lock/guard_process.cc lock/lock_watch.cc lock/process_tree.cc lock/signals.cc
-          rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
+          rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc
           expire_command.cc fence_commands.cc rollback_options.cc
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
@@ -18,7 +18,7 @@ mr_module(cli COLD
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
           snapshot_commands.cc snapshot_use.cc option_rules.cc copy_journal.cc
           backup_record_commands.cc backup_status.cc
-  DEPS mr_responses mr_client mr_base Boost::json
+  DEPS mr_responses mr_client mr_client_api mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_agent mr_security mr_env mr_env_posix CLI11::CLI11
                absl::strings absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
 target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)

@@ -23,6 +23,8 @@
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
 #include "cli/store_options.h"
+#include "client/api/access.h"
+#include "client/api/groups.h"
 
 namespace multiraft::cli {
 namespace {
@@ -48,13 +50,13 @@ Exit explain(Session& session, const Status& status) {
 
 /// The same after requests to the cluster. Statuses have no code for a refusal of the credentials,
 /// so it asks for `probe`, which needs the same role as the command.
-Exit explain_remote(Session& session, const Status& status, const char* probe = "/v1/auth/users") {
+Exit explain_remote(Session& session, const Status& status,
+                    client::Request probe = client_api::list_users().request) {
   const Exit exit = explain(session, status);
   if (status.code() != StatusCode::kInvalidArgument) return exit;
-  client::Request request = make_request("GET", probe);
-  request.retry = false;
+  probe.retry = false;
   const auto response =
-      session.client().call(std::move(request), [](std::string_view) { return false; });
+      session.client().call(std::move(probe), [](std::string_view) { return false; });
   if (!response || exit_of(response->status) != Exit::kNotAllowed) return exit;
   return session.fail(Exit::kNotAllowed,
                       "saving needs the role backup or admin, and restoring needs the role admin");
@@ -151,7 +153,8 @@ Exit run_save(Session& session, const Arguments& arguments) {
   backup::Clients clients = clients_of(session);
   backup::Saver saver(clients, **files, std::move(options));
   const auto saved = saver.run();
-  if (!saved) return explain_remote(session, saved.status(), "/v1/groups/0/backup");
+  if (!saved)
+    return explain_remote(session, saved.status(), client_api::download_group("0").request);
   if (!saved->is_partial()) report_saved(session, **files, *saved, *max_age);
   show(session, *saved);
   for (const backup::LockedKeys& locked : saver.undecided()) {

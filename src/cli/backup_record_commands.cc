@@ -13,11 +13,10 @@
 #include "backup/agent/record.h"
 #include "backup/agent/times.h"
 #include "backup/answers.h"
-#include "backup/retrying_client.h"
 #include "base/feature.h"
 #include "base/upgrade_advice.h"
-#include "responses/backups.h"
-#include "responses/reader.h"
+#include "client/api/history.h"
+#include "client/api/retry.h"
 
 namespace multiraft::cli {
 namespace {
@@ -43,7 +42,7 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
                             {"LAST REPORT", "reported_at"},
                             {"OLDEST POINT", "oldest_point"},
                             {"PROBLEMS", "problems"}},
-                           session.get("/v1/backups"), "backups");
+                           session.call(client_api::list_backups()), "backups");
 }
 
 /// Only an agent that knows about requests reports the id of its location.
@@ -75,14 +74,14 @@ Exit wait_for_request(Session& session, const agent::Record& requested, bool is_
   env::Environment& env = session.environment();
   const std::string what = (is_point ? "a restore point of " : "a base of ") + requested.name;
   env::MonotonicTime gives_up_at = env.clock().now() + kPointPatienceNs;
-  for (bool is_outage_noted = false;; backup::wait_for(env, 250 * env::kMillisecond)) {
+  const client_api::Patience patience{
+      .on_outage = [&](const client_api::Failure& failure) { session.report_outage(failure); }};
+  for (;; (void)client_api::pause(env, 250 * env::kMillisecond)) {
     std::optional<agent::Record> record;
-    const backup::MaybeFailure failure =
-        agent::read_record(session.client(), requested.name, record);
-    if (failure && !backup::is_temporary(*failure)) return session.judge(*failure).exit;
-    if (failure && !is_outage_noted) session.report_outage(*failure);
-    is_outage_noted = failure.has_value();
-    if (failure) continue;
+    const client_api::MaybeFailure failure = client_api::retry(env, patience, [&] {
+      return agent::read_record(session.client(), requested.name, record);
+    });
+    if (failure) return session.judge(*failure).exit;
     if (!record || record->location_id != requested.location_id) {
       return session.fail(Exit::kNotFound, "the record of " + requested.name + " was deleted");
     }
@@ -112,9 +111,8 @@ Exit wait_for_request(Session& session, const agent::Record& requested, bool is_
 }
 
 bool has_old_agent(Session& session, const std::string& name) {
-  const auto record = responses::from_json<responses::BackupRecord>(
-      session.peek("/v1/backups/" + client::percent_encode(name)));
-  return record.problems && std::ranges::count(*record.problems, "backup_agent_old") > 0;
+  const auto record = session.peek(client_api::get_backup(name));
+  return record->problems && std::ranges::count(*record->problems, "backup_agent_old") > 0;
 }
 
 Exit run_backup_now(Session& session, const Arguments& arguments) {
@@ -187,17 +185,15 @@ bool has_reported_between(const responses::BackupRecord& earlier,
 Exit run_backup_forget(Session& session, const Arguments& arguments) {
   const std::string& name = arguments.text("NAME");
   if (!check_backup_name(session, name)) return Exit::kUsage;
-  const std::string encoded = client::percent_encode(name);
-  const Answer record = session.get("/v1/backups/" + encoded);
+  const auto record = session.call(client_api::get_backup(name));
   if (!record) return record.exit;
-  const auto earlier = responses::from_json<responses::BackupRecord>(record.json());
+  const responses::BackupRecord& earlier = *record;
   if (!earlier.follower.empty()) {
     // An agent reports at least every five seconds, and would create record and feed again.
-    backup::wait_for(session.environment(), 6 * env::kSecond);
-    const Answer later = session.get("/v1/backups/" + encoded);
+    (void)client_api::pause(session.environment(), 6 * env::kSecond);
+    const auto later = session.call(client_api::get_backup(name));
     if (!later) return later.exit;
-    if (has_reported_between(earlier,
-                             responses::from_json<responses::BackupRecord>(later.json()))) {
+    if (has_reported_between(earlier, *later)) {
       return session.fail(Exit::kPrecondition,
                           "an agent of " + name + " is running: stop it first");
     }
@@ -213,10 +209,10 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
   }
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   // The record goes last, so that the command can be run again if it is interrupted.
-  std::vector<std::string> targets = {"/v1/backups/" + encoded};
-  if (has_feed) targets.insert(targets.begin(), "/v1/feeds/" + encoded);
-  for (const std::string& target : targets) {
-    Result<client::Response> response = session.send_write(make_request("DELETE", target));
+  std::vector<client_api::Call<>> deletions = {client_api::delete_backup(name)};
+  if (has_feed) deletions.insert(deletions.begin(), client_api::delete_feed(name));
+  for (const client_api::Call<>& deletion : deletions) {
+    Result<client::Response> response = session.send_write(deletion.request);
     if (response && client::problem_code(*response).starts_with("no_such_")) continue;
     if (const Answer answer = session.judge_write(std::move(response)); !answer) return answer.exit;
   }
@@ -247,11 +243,11 @@ std::string summary_of_damage(const std::vector<Status>& problems) {
   return std::to_string(problems.size()) + " faults; the first: " + problems.front().message();
 }
 
-void explain_unreported(Session& session, const backup::MaybeFailure& failure) {
-  if (!failure || backup::has_code(*failure, "no_such_backup")) return;
+void explain_unreported(Session& session, const client_api::MaybeFailure& failure) {
+  if (!failure || client_api::has_code(*failure, "no_such_backup")) return;
   warn_of_unreported(session, agent::is_wrong_location(*failure)
                                   ? "the cluster's backup of this name is in another location"
-                                  : backup::status_of(*failure).message());
+                                  : client_api::status_of(*failure).message());
 }
 
 }  // namespace
@@ -260,7 +256,7 @@ bool report_verified(Session& session, ClusterId owner, const std::string& name,
                      const std::string& location_id, const std::string& damage, bool needs_base) {
   const std::unique_ptr<client::Client> client = client_of_owner(session, owner, !damage.empty());
   if (!client) return false;
-  const backup::MaybeFailure failure =
+  const client_api::MaybeFailure failure =
       agent::report_verification(*client, name, location_id, damage, needs_base);
   explain_unreported(session, failure);
   return !failure;
@@ -284,9 +280,9 @@ void report_verified(Session& session, const backup::Archive& saved,
 }
 
 void report_restored(Session& session, const std::string& source) {
-  if (const backup::MaybeFailure failure = agent::expect_backup(session.client(), source)) {
+  if (const client_api::MaybeFailure failure = agent::expect_backup(session.client(), source)) {
     session.complain("health may not remind you that this cluster has no backup: " +
-                     backup::status_of(*failure).message());
+                     client_api::status_of(*failure).message());
   }
 }
 

@@ -7,8 +7,7 @@
 
 #include "backup/agent/times.h"
 #include "cli/backup_record_commands.h"
-#include "responses/backups.h"
-#include "responses/reader.h"
+#include "client/api/history.h"
 
 namespace multiraft::cli {
 namespace {
@@ -100,19 +99,16 @@ std::string backup_card(const responses::BackupRecord& record) {
 }  // namespace
 
 Exit run_backup_status(Session& session, const Arguments& /*arguments*/) {
-  const Answer answer = session.get("/v1/restores");
+  const Answer answer = session.call(client_api::show_restores());
   if (!answer) return answer.exit;
-  json::value status = answer.json();
-  // A cluster below version 5 has no records, but its restores must still be shown.
-  const json::value records = session.peek("/v1/backups");
-  const json::array* backups = find_list(records, "backups");
-  if (backups != nullptr) status.as_object()["backups"] = *backups;
+  json::value status = answer.document;
+  const auto records = session.peek(client_api::list_backups());
+  if (records) status.as_object()["backups"] = rows_of(records.document(), "backups");
   std::string text;
-  const auto listed = responses::from_json<responses::BackupRecords>(records);
-  for (const responses::BackupRecord& record : listed.backups) {
+  for (const responses::BackupRecord& record : records->backups) {
     text += (text.empty() ? "" : "\n") + backup_card(record);
   }
-  const json::array& restores = list_in(status, "restores");
+  const json::array restores = rows_of(status, "restores");
   if (text.empty() || !restores.empty()) {
     const std::vector<Column> columns = {{"STATE", "state"},           {"KIND", "kind"},
                                          {"SAVED CLUSTER", "cluster"}, {"TAKEN", "taken"},
@@ -120,8 +116,8 @@ Exit run_backup_status(Session& session, const Arguments& /*arguments*/) {
     text += (text.empty() ? "" : "\n") + to_table(columns, restores);
   }
   session.show(text, status);
-  if (session.shows_tables() && (backups == nullptr || backups->empty())) {
-    session.complain(backups == nullptr
+  if (session.shows_tables() && records->backups.empty()) {
+    session.complain(!records
                          ? "the records of backups cannot be read; `backup list` says why"
                          : "the cluster knows of no backup; see `backup follow` or `backup save`");
   }

@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "cli/session.h"
 #include "client/access.h"
+#include "client/api/keys.h"
 #include "client/caller.h"
 
 namespace multiraft::cli {
@@ -43,7 +44,6 @@ class Bench {
         env_(session.environment()),
         thread_(env_.start_executor("bench")),
         random_(env_.random_u64()),
-        prefix_(session.keyspace() + "/kv/bench/"),
         value_(options.value_bytes, 'x') {
     thread_->run_and_wait([&] {
       started_ = env_.clock().now();
@@ -98,9 +98,10 @@ class Bench {
     const env::MonotonicTime start = env_.clock().now();
     if (start >= end_) return finish();
     const uint64_t key = draw_key(number);
-    client::Request request =
-        make_request(options_.writes ? "PUT" : "GET", prefix_ + std::to_string(key));
-    if (options_.writes) request.body = value_;
+    const std::string name = "bench/" + std::to_string(key);
+    client::Request request = options_.writes
+                                  ? client_api::put_value(session_.group(), name, value_).request
+                                  : client_api::get_value(session_.group(), name).request;
     if (const auto etag = client.etags.find(key); etag != client.etags.end()) {
       request.fields.push_back({"If-Match", etag->second});
     }
@@ -153,7 +154,6 @@ class Bench {
   std::promise<void> all_ended_;
   // -- Used on the thread only.
   Prng random_;
-  const std::string prefix_;
   const std::string value_;
   env::MonotonicTime started_;
   env::MonotonicTime end_;

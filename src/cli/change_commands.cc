@@ -9,6 +9,8 @@
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "cli/store_options.h"
+#include "client/api/cluster.h"
+#include "client/api/groups.h"
 
 namespace multiraft::cli {
 namespace {
@@ -27,17 +29,13 @@ const std::vector<Column> kOperationColumns = {
     {"STATE", "state"}, {"PROGRESS", "progress"}, {"STARTED", "started"}, {"DETAIL", "detail"},
 };
 
-std::string operation_target(const std::string& id) {
-  return "/v1/operations/" + client::percent_encode(id);
-}
-
 /// Shows the progress of the operation until it ends. `is_started`: a server has reported this id.
 Exit follow(Session& session, const std::string& id, bool is_started) {
   for (;;) {
-    auto response =
-        session.client().call(make_request("GET", operation_target(id) + "?wait=500ms"));
+    auto poll = client_api::get_operation(id).with_parameter("wait", "500ms");
+    auto response = session.client().call(std::move(poll.request));
     // A poll that fails says nothing about the operation.
-    if (!response || response->status >= 500 || response->status == 429 ||
+    if (!response || client_api::is_temporary(response) ||
         (is_started && response->status != 200)) {
       const std::string why =
           response ? "status " + std::to_string(response->status) : response.status().message();
@@ -49,50 +47,41 @@ Exit follow(Session& session, const std::string& id, bool is_started) {
     }
     const Answer answer = session.judge(std::move(response));
     if (!answer) return answer.exit;
-    const json::value operation = answer.json();
-    const std::string state = text_in(operation, "state");
+    const auto operation = responses::from_text<responses::Operation>(answer.response.body);
+    const std::string& state = operation.state;
+    const std::string& detail = operation.detail;
     if (state == "running") {
-      const json::value* progress = find_field(operation, "progress");
-      const double part =
-          progress != nullptr && progress->is_number() ? progress->to_number<double>() : 0;
-      session.show_progress(std::to_string(std::lround(100 * part)) +
-                            " %: " + text_in(operation, "detail"));
+      session.show_progress(std::to_string(std::lround(100 * operation.progress)) +
+                            " %: " + detail);
       continue;
     }
     session.show_progress("");
     if (state == "done") return Exit::kOk;
-    const std::string detail = text_in(operation, "detail");
     return session.fail(Exit::kFailure,
                         "operation " + id + " " + state + (detail.empty() ? "" : ": " + detail));
   }
 }
 
+using Change = client_api::Call<responses::OperationReference>;
+
 /// Sends a change and follows the operation until it ends, unless --no-wait is given.
-Exit change(Session& session, const Arguments& arguments, std::string method, std::string target,
-            const json::value& body = nullptr, std::vector<client::Field> fields = {}) {
+Exit change(Session& session, const Arguments& arguments, Change call) {
   // Ask for the operation's id at once, so that it is known even if the connection breaks later.
-  target += arguments.has("force") ? "?wait=0s&force=true" : "?wait=0s";
-  client::Request request = make_request(std::move(method), std::move(target), body);
-  request.fields.insert(request.fields.end(), fields.begin(), fields.end());
-  const Answer answer = session.call(std::move(request));
+  const auto answer =
+      session.call(std::move(call)
+                       .with_parameter("wait", "0s")
+                       .with_parameter("force", arguments.has("force") ? "true" : ""));
   if (!answer) return answer.exit;
-  const std::string id = text_in(answer.json(), "operation");
-  if (id.empty()) return Exit::kOk;  // Nothing had to change.
+  if (!answer->operation) return Exit::kOk;  // Nothing had to change.
+  const std::string id = std::to_string(*answer->operation);
   if (!arguments.has("no-wait")) return follow(session, id, /*is_started=*/true);
   session.write(id + "\n");
   return Exit::kOk;
 }
 
-/// Changes the members of the group that --group names. `rest` follows their path.
-Exit change_members(Session& session, const Arguments& arguments, std::string method,
-                    const std::string& rest, const json::value& body = nullptr) {
-  if (!session.require_group()) return Exit::kUsage;
-  return change(session, arguments, std::move(method), session.keyspace() + "/members" + rest,
-                body);
-}
-
-std::string node_segment(const Arguments& arguments) {
-  return "/" + client::percent_encode(arguments.text("NODE"));
+/// Changes the members of the group that --group names.
+Exit change_members(Session& session, const Arguments& arguments, Change call) {
+  return session.require_group() ? change(session, arguments, std::move(call)) : Exit::kUsage;
 }
 
 /// "1,2,3" are voters; "4:learner" is a learner.
@@ -136,7 +125,7 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   if (voters) body["target_voters"] = *voters;
   if (!store->empty()) body["etcd"] = *store;
   const Answer answer =
-      session.call(make_request("POST", "/v1/groups?" + session.wait_parameter(), body));
+      session.call(client_api::create_group(body).with_parameter("wait", session.server_wait()));
   if (!answer) return answer.exit;
   if (answer.response.status == 202) {
     return session.fail(Exit::kUnknown,
@@ -149,14 +138,16 @@ Exit run_group_set(Session& session, const Arguments& arguments) {
   const Result<json::object> store = read_store_options(arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 8GiB");
-  const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
   constexpr int kAttemptsMax = 3;
   for (int attempt = 1;; ++attempt) {
     std::string etag;
     const Exit checked = check_quota_against_use(session, arguments, etag);
     if (checked != Exit::kOk) return checked;
     client::Request request =
-        with_conditions(make_request("PATCH", target, json::object{{"etcd", *store}}), arguments);
+        with_conditions(
+            client_api::change_group(arguments.text("GROUP"), json::object{{"etcd", *store}}),
+            arguments)
+            .request;
     // The check of the quota holds only for the settings that it has seen.
     const bool guards_check = !etag.empty() && !arguments.has("if-match");
     if (guards_check) request.fields.push_back(if_match_field(etag));
@@ -168,28 +159,24 @@ Exit run_group_set(Session& session, const Arguments& arguments) {
 
 Exit run_group_delete(Session& session, const Arguments& arguments) {
   const std::string& group = arguments.text("GROUP");
-  const std::string target = "/v1/groups/" + client::percent_encode(group);
   // Another group may get the number while the user thinks, or between the requests below.
-  std::vector<client::Field> same_group;
-  if (const std::string etag = text_in(session.peek(target), "etag"); !etag.empty()) {
-    same_group.push_back(if_match_field(etag));
+  Change same_group = client_api::delete_group(group);
+  if (const auto known = session.peek(client_api::get_group(group)); known->etag) {
+    same_group.request.fields.push_back(if_match_field(*known->etag));
   }
-  const auto first_fields = arguments.has("yes") ? std::vector<client::Field>() : same_group;
+  const Change first = arguments.has("yes") ? client_api::delete_group(group) : same_group;
   if (!session.is_confirmed(
           arguments,
           "Group " + group +
               " and all of its keys will be deleted on every node. This cannot be undone.")) {
     return Exit::kUsage;
   }
-  if (arguments.has("no-wait")) {
-    return change(session, arguments, "DELETE", target, nullptr, first_fields);
-  }
+  if (arguments.has("no-wait")) return change(session, arguments, first);
   // Not followed to the end of the operation: dead members clear their disks when they return, and
   // nobody waits for that.
   for (bool begun = false;; begun = true) {
-    client::Request request = make_request("DELETE", target + "?" + session.wait_parameter());
-    request.fields = begun ? same_group : first_fields;
-    Result<client::Response> response = session.send_write(std::move(request));
+    Result<client::Response> response = session.send_write(
+        Change(begun ? same_group : first).with_parameter("wait", session.server_wait()).request);
     if (begun && response && response->status == 412) return Exit::kOk;
     const Answer answer = session.judge_write(std::move(response));
     if (begun && answer.exit == Exit::kNotFound) return Exit::kOk;
@@ -202,13 +189,15 @@ Exit run_member_add(Session& session, const Arguments& arguments) {
   const auto node = parse_number(arguments.text("NODE"));
   if (!node) return session.refuse_usage("NODE is the number of a node");
   const char* type = arguments.has("learner") ? "learner" : "voter";
-  return change_members(session, arguments, "POST", "",
-                        json::object{{"id", *node}, {"type", type}});
+  return change_members(
+      session, arguments,
+      client_api::add_member(session.group(), json::object{{"id", *node}, {"type", type}}));
 }
 
 Exit set_role(Session& session, const Arguments& arguments, const char* type) {
-  return change_members(session, arguments, "PATCH", node_segment(arguments),
-                        json::object{{"type", type}});
+  return change_members(session, arguments,
+                        client_api::change_member(session.group(), arguments.text("NODE"),
+                                                  json::object{{"type", type}}));
 }
 Exit run_member_promote(Session& session, const Arguments& arguments) {
   return set_role(session, arguments, "voter");
@@ -218,56 +207,53 @@ Exit run_member_demote(Session& session, const Arguments& arguments) {
 }
 
 Exit run_member_remove(Session& session, const Arguments& arguments) {
-  return change_members(session, arguments, "DELETE", node_segment(arguments));
+  return change_members(session, arguments,
+                        client_api::remove_member(session.group(), arguments.text("NODE")));
 }
 
 Exit run_member_set(Session& session, const Arguments& arguments) {
   const auto members = parse_members(arguments.text("NODES"));
   if (!members) return session.refuse_usage("as in: member set 1,2,3:learner");
-  return change_members(session, arguments, "PUT", "", *members);
+  return change_members(session, arguments, client_api::replace_members(session.group(), *members));
 }
 
 Exit run_snapshot_take(Session& session, const Arguments&) {
   if (!session.require_group()) return Exit::kUsage;
   return session.show_card({{"index", "index"}},
-                           session.call(make_request("POST", session.keyspace() + "/snapshot")));
+                           session.call(client_api::take_raft_snapshot(session.group())));
 }
 
-std::string node_target(const Arguments& arguments) {
-  return "/v1/nodes" + node_segment(arguments);
-}
 Exit run_node_drain(Session& session, const Arguments& arguments) {
-  const Exit exit = change(session, arguments, "POST", node_target(arguments) + "/drain");
+  const Exit exit = change(session, arguments, client_api::drain_node(arguments.text("NODE")));
   if (exit == Exit::kOk && arguments.has("watch") && session.shows_tables()) {
     session.write("node " + arguments.text("NODE") + " is drained\n");
   }
   return exit;
 }
 Exit run_node_undrain(Session& session, const Arguments& arguments) {
-  return change(session, arguments, "DELETE", node_target(arguments) + "/drain");
+  return change(session, arguments, client_api::undrain_node(arguments.text("NODE")));
 }
 
 Exit run_node_remove(Session& session, const Arguments& arguments) {
   const std::string& node = arguments.text("NODE");
-  const Answer known = session.get(node_target(arguments));
+  const auto known = session.call(client_api::get_node(node));
   if (!known) return known.exit;
-  const json::value document = known.json();
-  const size_t count = list_in(document, "groups").size();
+  const size_t count = known->groups.size();
   const bool keeps_access = explain_certificate_of_removed_node(session, node);
-  const std::string held = problem_summary(session.peek("/v1/health"), "version_held");
+  const std::string held = problem_summary(*session.peek(client_api::get_health()), "version_held");
   if (!held.empty()) {
     session.complain(held + ". Removing the last of them finalizes the upgrade, after which no " +
                      "node can be downgraded");
   }
   if (!session.is_confirmed(
-          arguments, "Node " + node + " (" + text_in(document, "state") + ") will leave its " +
+          arguments, "Node " + node + " (" + known->state + ") will leave its " +
                          std::to_string(count) +
                          " explicit groups and all its ranges (other nodes take its place if there "
                          "are any) and then the cluster. Its process will exit.")) {
     return Exit::kUsage;
   }
   const bool can_confirm = avoid_removed_node(session, node, known.response);
-  const Exit changed = change(session, arguments, "DELETE", node_target(arguments));
+  const Exit changed = change(session, arguments, client_api::remove_node(node));
   const Exit exit = conclude_withdrawal(session, changed, node);
   if (changed != Exit::kOk || arguments.has("no-wait")) return exit;
   if (!keeps_access && can_confirm) return exit;
@@ -284,7 +270,7 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
 // -- Operations.
 
 Exit run_operation_list(Session& session, const Arguments&) {
-  return session.show_rows(kOperationColumns, session.get("/v1/operations?limit=10000"),
+  return session.show_rows(kOperationColumns, session.call(client_api::list_operations()),
                            "operations");
 }
 
@@ -293,25 +279,25 @@ Exit run_range_move(Session& session, const Arguments& arguments) {
   const auto from = parse_number(arguments.text("FROM"));
   const auto to = parse_number(arguments.text("TO"));
   if (!from || !to) return session.refuse_usage("FROM and TO are numbers of nodes");
-  return change(session, arguments, "POST",
-                "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/move",
-                json::object{{"from", *from}, {"to", *to}});
+  return change(session, arguments,
+                client_api::move_replica(arguments.text("RANGE"),
+                                         json::object{{"from", *from}, {"to", *to}}));
 }
 
 Exit run_range_merge(Session& session, const Arguments& arguments) {
   if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);
-  return change(session, arguments, "POST",
-                "/v1/ranges/" + client::percent_encode(arguments.text("RANGE")) + "/merge");
+  return change(session, arguments, client_api::merge_range(arguments.text("RANGE")));
 }
 
 Exit run_operation_show(Session& session, const Arguments& arguments) {
-  return session.show_card(kOperationColumns, session.get(operation_target(arguments.text("ID"))));
+  return session.show_card(kOperationColumns,
+                           session.call(client_api::get_operation(arguments.text("ID"))));
 }
 Exit run_operation_wait(Session& session, const Arguments& arguments) {
   return follow(session, arguments.text("ID"), /*is_started=*/false);
 }
 Exit run_operation_cancel(Session& session, const Arguments& arguments) {
-  return session.call(make_request("DELETE", operation_target(arguments.text("ID")))).exit;
+  return session.call(client_api::cancel_operation(arguments.text("ID"))).exit;
 }
 
 }  // namespace

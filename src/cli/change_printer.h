@@ -44,7 +44,7 @@ class ChangePrinter final : public backup::FeedConsumer {
   Status checkpoint(const backup::Checkpoint& checkpoint) override;
   Result<bool> keep_progress(const std::string& position) override;
   Status note_idle(const backup::Checkpoint& checkpoint) override;
-  void note_outage(const backup::Failure& failure) override { session_.report_outage(failure); }
+  void note_outage(const client_api::Failure& failure) override { session_.report_outage(failure); }
 
  private:
   enum class Progress : uint8_t { kNever, kIfCompact, kAlways };

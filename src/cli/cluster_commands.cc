@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "cli/session.h"
-#include "responses/cluster.h"
-#include "responses/reader.h"
+#include "client/api/cluster.h"
+#include "responses/writer.h"
 
 namespace multiraft::cli {
 namespace {
@@ -24,8 +24,8 @@ const std::vector<Column> kNodeColumns = {
 };
 
 /// Adds nothing, and returns false, if `health` names no restore point.
-bool add_backup_lines(const json::value& health, std::vector<Column>& card) {
-  if (find_field(health, "backup.restore_point") == nullptr) return false;
+bool add_backup_lines(const responses::Health& health, std::vector<Column>& card) {
+  if (!health.backup.value) return false;
   card.push_back({"newest restore point", "backup.restore_point"});
   card.push_back({"its age (s)", "backup.age_seconds"});
   return true;
@@ -40,18 +40,18 @@ Exit run_cluster_status(Session& session, const Arguments&) {
                               {"responding node", "node"},
                               {"its version", "version"},
                               {"its security", "security"}};
-  const Answer answer = session.get("/v1/cluster");
+  const auto answer = session.call(client_api::get_cluster());
   if (!answer || !session.shows_tables()) return session.show_card(card, answer);
-  json::value cluster = answer.json();
-  if (find_field(cluster, "epoch.id") != nullptr) {
-    card.insert(card.begin() + 1, {"epoch", "epoch.id"});
-  }
-  const json::value health = session.peek("/v1/health");
-  if (const std::string held = problem_summary(health, "version_held"); !held.empty()) {
+  json::object cluster = answer.document.as_object();
+  if (answer->epoch) card.insert(card.begin() + 1, {"epoch", "epoch.id"});
+  const auto health = session.peek(client_api::get_health());
+  if (const std::string held = problem_summary(*health, "version_held"); !held.empty()) {
     card.push_back({"upgrade not final", "held"});
-    cluster.as_object()["held"] = held;
+    cluster["held"] = held;
   }
-  if (add_backup_lines(health, card)) cluster.as_object()["backup"] = health.at("backup");
+  if (add_backup_lines(*health, card)) {
+    cluster["backup"] = parse_json(responses::json_text(*health->backup.value));
+  }
   session.show_card(card, cluster);
   return Exit::kOk;
 }
@@ -60,8 +60,7 @@ Exit run_cluster_status(Session& session, const Arguments&) {
 std::string state_of(const json::value& document) {
   std::vector<Column> columns = kNodeColumns;
   std::erase_if(columns, [](const Column& column) { return column.title == "FREE"; });
-  const json::array* nodes = find_list(document, "nodes");
-  return nodes != nullptr ? to_table(columns, *nodes) : "";
+  return to_table(columns, rows_of(document, "nodes"));
 }
 
 /// Runs until interrupted: prints the list again whenever a node has changed.
@@ -70,9 +69,9 @@ Exit watch_nodes(Session& session) {
   constexpr std::string_view kClearScreen = "\x1b[H\x1b[2J";
   std::string shown;
   for (;;) {
-    const Answer answer = session.get("/v1/nodes?limit=10000");
+    const Answer answer = session.call(client_api::list_nodes());
     if (answer.is_other_cluster || (!answer && shown.empty())) return answer.exit;
-    const json::value document = answer.json();
+    const json::value& document = answer.document;
     if (std::string state = state_of(document); answer && state != shown) {
       if (session.out_is_terminal()) {
         session.write(kClearScreen);
@@ -89,25 +88,23 @@ Exit watch_nodes(Session& session) {
 
 Exit run_node_list(Session& session, const Arguments& arguments) {
   if (arguments.has("watch")) return watch_nodes(session);
-  return session.show_rows(kNodeColumns, session.get("/v1/nodes?limit=10000"), "nodes");
+  return session.show_rows(kNodeColumns, session.call(client_api::list_nodes()), "nodes");
 }
 
 Exit run_node_show(Session& session, const Arguments& arguments) {
-  const Answer answer = session.get("/v1/nodes?limit=10000");
+  const Answer answer = session.call(client_api::list_nodes());
   if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  for (const json::value& node : list_in(document, "nodes")) {
-    const json::value* id = find_field(node, "id");
-    if (id == nullptr || json::serialize(*id) != arguments.text("ID")) continue;
+  for (const json::value& node : rows_of(answer.document, "nodes")) {
+    if (std::to_string(responses::from_json<responses::Node>(node).id) != arguments.text("ID"))
+      continue;
     session.show_card(kNodeColumns, node);
     return Exit::kOk;
   }
   return session.fail(Exit::kNotFound, "there is no node " + arguments.text("ID"));
 }
 
-void show_health(Session& session, const json::value& health) {
-  const json::array* const zones = find_list(health, "zones");
-  const bool has_zones = zones != nullptr && !zones->empty();
+void show_health(Session& session, const responses::Health& report, const json::value& health) {
+  const bool has_zones = !report.zones.empty();
   std::vector<Column> card = {{"status", "status"},
                               {"failure tolerance", "failure_tolerance"},
                               {"groups", "groups.total"},
@@ -118,16 +115,15 @@ void show_health(Session& session, const json::value& health) {
                               {"dead nodes", "nodes.dead"}};
   if (has_zones)
     card.insert(card.begin() + 2, {"zone failure tolerance", "zone_failure_tolerance"});
-  add_backup_lines(health, card);
+  add_backup_lines(report, card);
   session.show_card(card, health);
   if (!session.shows_tables()) return;
   if (has_zones) {
     session.write(
         "\n" +
         to_table({{"ZONE", "name"}, {"NODE IDS", "nodes"}, {"CRITICAL GROUPS", "critical_groups"}},
-                 *zones));
+                 rows_of(health, "zones")));
   }
-  const auto report = responses::from_json<responses::Health>(health);
   for (const std::string& reason : report.reasons) {
     session.write("- " + printable_message(reason) + "\n");
   }
@@ -157,24 +153,23 @@ bool has_only_backup_problems(const responses::Health& health) {
 
 /// True if the node refuses this client until somebody changes its flags.
 bool needs_other_settings(const Answer& refusal) {
-  const json::value problem = refusal.json();
-  const json::value* const code = find_field(problem, "code");
-  return code != nullptr && (*code == "local_only" || *code == "unknown_host");
+  return client_api::has_code(refusal.response, "local_only") ||
+         client_api::has_code(refusal.response, "unknown_host");
 }
 
 Exit run_health(Session& session, const Arguments& arguments) {
   std::string shown;
   for (;;) {
-    const Answer answer = session.get("/v1/health");
+    const auto answer = session.call(client_api::get_health());
     const bool goes_on = arguments.has("watch") || arguments.has("exit-when-healthy");
     if (answer.is_other_cluster || (!answer && (!goes_on || needs_other_settings(answer)))) {
       return answer.exit;
     }
-    const json::value health = answer ? answer.json() : json::value(nullptr);
-    const auto report = responses::from_json<responses::Health>(health);
+    const json::value& health = answer.document;
+    const responses::Health& report = *answer;
     const bool well = report.status == "ok";
     if (const std::string text = without_backup(health); answer && text != shown) {
-      show_health(session, health);
+      show_health(session, report, health);
       session.flush();
       shown = text;
     }
@@ -188,20 +183,15 @@ Exit run_health(Session& session, const Arguments& arguments) {
   }
 }
 
-void show_stop_verdict(Session& session, const std::string& subject, bool is_safe,
-                       const json::value& verdict) {
-  const json::value* const down = find_field(verdict, "down");
-  const bool is_down = down != nullptr && down->is_bool() && down->get_bool();
-  const char* const refusal =
-      is_down ? " is down, but the cluster needs it: start it again\n" : " must keep running\n";
-  std::string text = subject + (is_safe ? " can be stopped\n" : refusal);
-  for (const char* field : {"reasons", "warnings"}) {
-    for (const json::value& line : list_in(verdict, field)) {
-      if (!line.is_string()) continue;
-      text += "- " + printable_message(std::string_view(line.get_string())) + "\n";
-    }
+void show_stop_verdict(Session& session, const std::string& subject,
+                       const TypedAnswer<responses::Verdict>& verdict) {
+  const char* const refusal = verdict->down ? " is down, but the cluster needs it: start it again\n"
+                                            : " must keep running\n";
+  std::string text = subject + (verdict->ok ? " can be stopped\n" : refusal);
+  for (const auto* lines : {&verdict->reasons, &verdict->warnings}) {
+    for (const std::string& line : *lines) text += "- " + printable_message(line) + "\n";
   }
-  session.show(text, verdict);
+  session.show(text, verdict.document);
   session.flush();
 }
 
@@ -214,39 +204,22 @@ Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
   if (zone.empty() && !parse_number(node))
     return session.refuse_usage("ID is the number of a node");
   const std::string subject = zone.empty() ? "node " + node : "zone " + zone;
-  const std::string target =
-      (zone.empty() ? "/v1/nodes/" + node : "/v1/zones/" + client::percent_encode(zone)) +
-      "/ok-to-stop" + (arguments.has("allow-small-groups") ? "?allow_small_groups" : "");
+  const auto check =
+      (zone.empty() ? client_api::check_node_stop(node) : client_api::check_zone_stop(zone))
+          .with_parameter("allow_small_groups", arguments.has("allow-small-groups") ? "true" : "");
   json::value shown;
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
-    const Answer answer = session.get(target);
+    const auto answer = session.call(check);
     if (answer.is_other_cluster) return answer.exit;
     if (answer.exit == Exit::kUnavailable && arguments.has("wait")) continue;
-    if (!answer && text_in(answer.json(), "code") == "no_such_path") {
-      if (!zone.empty()) {
-        return session.fail(Exit::kUsage,
-                            "--zone needs an endpoint with version 0.4.0 or later; choose an "
-                            "upgraded node with --endpoints");
-      }
-      return session.fail(
-          Exit::kUsage,
-          "ok-to-stop needs an endpoint with version 0.3.0 or later. If no node has been upgraded "
-          "yet, run `multiraftctl health --exit-when-healthy` instead");
-    }
     if (!answer) return answer.exit;
-    const json::value verdict = answer.json();
-    const json::value* ok = find_field(verdict, "ok");
-    if (ok == nullptr || !ok->is_bool()) {
-      return session.fail(Exit::kFailure,
-                          "the response does not say whether " + subject + " may stop");
-    }
-    const bool is_last = ok->get_bool() || !arguments.has("wait");
+    const bool is_last = answer->ok || !arguments.has("wait");
     // Programs get one document, and people also see what the command is waiting for.
-    if (is_last || (session.shows_tables() && verdict != shown)) {
-      show_stop_verdict(session, subject, ok->get_bool(), verdict);
+    if (is_last || (session.shows_tables() && answer.document != shown)) {
+      show_stop_verdict(session, subject, answer);
     }
-    if (is_last) return ok->get_bool() ? Exit::kOk : Exit::kUnhealthy;
-    shown = verdict;
+    if (is_last) return answer->ok ? Exit::kOk : Exit::kUnhealthy;
+    shown = answer.document;
   }
 }
 

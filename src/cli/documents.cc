@@ -1,20 +1,16 @@
 #include "cli/documents.h"
 
-#include <boost/json/serialize.hpp>
-#include <utility>
-
 #include "base/base64.h"
 #include "base/utf8.h"
 
 namespace multiraft::cli {
 
-client::Request make_request(std::string method, std::string target, const json::value& body) {
-  if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
-  return {std::move(method), std::move(target), {}, json::serialize(body), "application/json"};
-}
-
-client::Request make_post(std::string target, std::string json_text) {
-  return {"POST", std::move(target), {}, std::move(json_text), "application/json"};
+json::array rows_of(const json::value& document, std::string_view field) {
+  json::array rows;
+  for (const json::value& row : responses::list_in(document, field)) {
+    if (row.is_object()) rows.push_back(row);
+  }
+  return rows;
 }
 
 void put_bytes(json::object& item, const std::string& name, std::string_view bytes) {
@@ -25,15 +21,15 @@ void put_bytes(json::object& item, const std::string& name, std::string_view byt
   }
 }
 
-json::array member_ids(const json::value& group) {
+json::array member_ids(const std::vector<responses::Member>& members) {
   json::array ids;
-  for (const json::value& member : list_in(group, "members")) ids.push_back(member.at("id"));
+  for (const responses::Member& member : members) ids.emplace_back(member.id);
   return ids;
 }
 
-std::string problem_summary(const json::value& health, std::string_view code) {
-  for (const json::value& problem : list_in(health, "problems")) {
-    if (text_in(problem, "code") == code) return text_in(problem, "summary");
+std::string problem_summary(const responses::Health& health, std::string_view code) {
+  for (const responses::HealthProblem& problem : health.problems) {
+    if (problem.code == code) return problem.summary;
   }
   return {};
 }

@@ -1,37 +1,27 @@
 #pragma once
-// Puts JSON into requests, and gives the commands the functions that read it from responses.
+// Prepares the documents of responses for the output. Commands decide by the structs instead.
 
 #include <boost/json/value.hpp>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "multiraft/client.h"
+#include "responses/cluster.h"
+#include "responses/groups.h"
 #include "responses/json_fields.h"
 
 namespace multiraft::cli {
 
 namespace json = boost::json;
-
-/// The request has no body if `body` is null.
-client::Request make_request(std::string method, std::string target,
-                             const json::value& body = nullptr);
-/// A POST whose body is serialized already.
-client::Request make_post(std::string target, std::string json_text);
-
-using responses::bytes_in;
-using responses::find_field;
-using responses::find_list;
-using responses::has_too_many_values;
-using responses::kJsonValuesMax;
-using responses::list_in;
 using responses::parse_json;
-using responses::text_in;
 
-/// Sets the field that bytes_in() reads.
+/// The objects in the list `field`, as rows to which a command may add cells.
+json::array rows_of(const json::value& document, std::string_view field);
+/// Sets the field `name`, or `name`_base64 for bytes that are not UTF-8.
 void put_bytes(json::object& item, const std::string& name, std::string_view bytes);
 /// The ids of the nodes that have a group or a range.
-json::array member_ids(const json::value& group);
+json::array member_ids(const std::vector<responses::Member>& members);
 /// Empty if health does not have a problem with this code.
-std::string problem_summary(const json::value& health, std::string_view code);
+std::string problem_summary(const responses::Health& health, std::string_view code);
 
 }  // namespace multiraft::cli

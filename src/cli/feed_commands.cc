@@ -5,20 +5,14 @@
 
 #include "backup/feed_reader.h"
 #include "base/base64.h"
-#include "base/upgrade_advice.h"
 #include "cli/change_printer.h"
 #include "cli/snapshot_use.h"
-#include "responses/history.h"
-#include "responses/reader.h"
+#include "client/api/history.h"
 
 namespace multiraft::cli {
 namespace {
 
 const ArgumentSpec kFeedName = {"NAME", "the name of the feed"};
-
-std::string feed_path(const Arguments& arguments) {
-  return "/v1/feeds/" + client::percent_encode(arguments.text("NAME"));
-}
 
 bool has_feed_name(Session& session, const Arguments& arguments) {
   const std::string& name = arguments.text("NAME");
@@ -27,11 +21,12 @@ bool has_feed_name(Session& session, const Arguments& arguments) {
   return false;
 }
 
-bool has_other_consumer(const backup::Failure& failure) {
-  return backup::has_code(failure, "feed_in_use") || backup::has_code(failure, "feed_taken_over");
+bool has_other_consumer(const client_api::Failure& failure) {
+  return client_api::has_code(failure, "feed_in_use") ||
+         client_api::has_code(failure, "feed_taken_over");
 }
 
-Exit show_feed(Session& session, const Answer& answer) {
+Exit show_feed(Session& session, const TypedAnswer<responses::Feed>& answer) {
   if (!answer || !session.shows_tables()) return session.show_card({}, answer);
   session.show_card({{"name", "name"},
                      {"keys", "keys"},
@@ -41,8 +36,8 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"history", "history_bytes"},
                      {"compact", "compact"},
                      {"has consumer", "has_consumer"}},
-                    with_keys_text(answer.json()));
-  const auto feed = responses::from_json<responses::Feed>(answer.json());
+                    with_keys_text(answer.document));
+  const responses::Feed& feed = *answer;
   if (feed.lost_detail) {
     session.complain("the feed is lost: " + *feed.lost_detail);
   } else if (feed.awaits_copy) {
@@ -62,11 +57,7 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
   if (!span->end.empty()) feed["end_base64"] = encode_base64(span->end);
   if (arguments.has("user")) feed["user"] = arguments.text("user");
   if (arguments.has("compact")) feed["compact"] = true;
-  const Answer answer = session.call(make_request("PUT", feed_path(arguments), feed));
-  if (arguments.has("compact") && answer.exit == Exit::kUsage &&
-      text_in(answer.json(), "detail").find("compact") != std::string::npos) {
-    session.complain("a compact feed needs cluster version 6" MR_UPGRADE_ADVICE);
-  }
+  const auto answer = session.call(client_api::put_feed(arguments.text("NAME"), feed));
   // `feed list` prints a prefix with a star, but a key may well contain one.
   if (answer && arguments.text("PREFIX").ends_with('*')) {
     session.complain(
@@ -77,34 +68,26 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
 }
 
 Exit run_feed_list(Session& session, const Arguments& /*arguments*/) {
-  const Answer answer = session.get("/v1/feeds");
+  const Answer answer = session.call(client_api::list_feeds());
   if (!answer) return answer.exit;
-  json::value document = answer.json();
-  json::array* feeds = find_list(document, "feeds");
-  if (feeds == nullptr) return session.fail(Exit::kFailure, "the response is not a list of feeds");
-  if (session.shows_tables()) {
-    for (json::value& feed : *feeds) feed = with_keys_text(std::move(feed));
-  }
-  session.show_rows({{"NAME", "name"},
-                     {"KEYS", "keys"},
-                     {"USER", "user"},
-                     {"STATE", "state"},
-                     {"LAG (S)", "lag_seconds"},
-                     {"HISTORY", "history_bytes"},
-                     {"COMPACT", "compact"},
-                     {"CONSUMER", "has_consumer"}},
-                    document, "feeds");
+  json::array feeds = rows_of(answer.document, "feeds");
+  for (json::value& feed : feeds) feed = with_keys_text(std::move(feed));
+  const std::vector<Column> columns = {{"NAME", "name"},           {"KEYS", "keys"},
+                                       {"USER", "user"},           {"STATE", "state"},
+                                       {"LAG (S)", "lag_seconds"}, {"HISTORY", "history_bytes"},
+                                       {"COMPACT", "compact"},     {"CONSUMER", "has_consumer"}};
+  session.show(to_table(columns, feeds), answer.document);
   return Exit::kOk;
 }
 
 Exit run_feed_show(Session& session, const Arguments& arguments) {
   if (!has_feed_name(session, arguments)) return Exit::kUsage;
-  return show_feed(session, session.get(feed_path(arguments)));
+  return show_feed(session, session.call(client_api::get_feed(arguments.text("NAME"))));
 }
 
 Exit run_feed_delete(Session& session, const Arguments& arguments) {
   if (!has_feed_name(session, arguments)) return Exit::kUsage;
-  const Exit exit = session.call(make_request("DELETE", feed_path(arguments))).exit;
+  const Exit exit = session.call(client_api::delete_feed(arguments.text("NAME"))).exit;
   if (exit == Exit::kOk && arguments.text("NAME").starts_with("backup-")) {
     session.complain(
         "if that was the feed of a continuous backup, its agent begins again with a base. To "
@@ -115,11 +98,10 @@ Exit run_feed_delete(Session& session, const Arguments& arguments) {
 
 Exit run_feed_ack(Session& session, const Arguments& arguments) {
   if (!has_feed_name(session, arguments)) return Exit::kUsage;
-  const Answer answer =
-      session.call(make_request("POST", feed_path(arguments) + "/ack",
-                                json::object{{"position", arguments.text("POSITION")}}));
+  const Answer answer = session.call(client_api::acknowledge_feed(
+      arguments.text("NAME"), json::object{{"position", arguments.text("POSITION")}}));
   const bool is_refused =
-      backup::is_history_gone(answer.response) || has_other_consumer(answer.response);
+      client_api::is_history_gone(answer.response) || has_other_consumer(answer.response);
   return is_refused ? Exit::kPrecondition : answer.exit;
 }
 
@@ -135,18 +117,18 @@ backup::FeedOptions reading_options(const Arguments& arguments, const ChangePrin
 }
 
 /// What the user can do if `end` is a loss of changes, or a refusal because of another consumer.
-std::string advice_after(const backup::Failure& end, const Arguments& arguments,
+std::string advice_after(const client_api::Failure& end, const Arguments& arguments,
                          bool is_exclusive) {
-  if (backup::has_code(end, "feed_in_use") || end.status().code() == StatusCode::kConflict) {
+  if (client_api::has_code(end, "feed_in_use") || end.status().code() == StatusCode::kConflict) {
     return "the feed has another consumer. To look at it, leave out --position-file and "
            "--exclusive. To replace that consumer, which then loses its changes, add --take-over";
   }
-  if (backup::has_code(end, "feed_taken_over")) {
+  if (client_api::has_code(end, "feed_taken_over")) {
     return "another process now consumes the feed. Give each consumer a feed of its own";
   }
-  if (!backup::is_history_gone(end)) return "";
+  if (!client_api::is_history_gone(end)) return "";
   const bool has_begun_anew = arguments.has("reset-if-lost") || !arguments.has("position");
-  if (!is_exclusive && has_begun_anew && !backup::has_code(end, "snapshot_expired")) {
+  if (!is_exclusive && has_begun_anew && !client_api::has_code(end, "snapshot_expired")) {
     return "the feed has lost changes, and only its consumer can restart it, with --position-file "
            "or --exclusive. To look at the keys, use multiraftctl export";
   }
@@ -172,14 +154,14 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
   const std::unique_ptr<client::Client> ack_client = session.another_client();
   const backup::FeedOptions options = reading_options(arguments, printer);
   backup::FeedReader reader(session.client(), *ack_client, session.environment(), options, printer);
-  backup::Failure end = reader.run(printer.first_position());
-  for (int failed = 0; backup::is_history_gone(end) && arguments.has("reset-if-lost");) {
+  client_api::Failure end = reader.run(printer.first_position());
+  for (int failed = 0; client_api::is_history_gone(end) && arguments.has("reset-if-lost");) {
     failed = printer.is_in_first_copy() || reader.owes_reset() ? failed + 1 : 0;
     if (failed == kCopyAttemptsMax) break;
     session.complain("the feed has lost changes, so it begins again with all keys");
     end = reader.run("");
   }
-  if (backup::has_code(end, "bad_request") && !printer.first_position().empty()) {
+  if (client_api::has_code(end, "bad_request") && !printer.first_position().empty()) {
     return session.refuse_usage(
         arguments.has("position-file")
             ? arguments.text("position-file") +

@@ -6,6 +6,7 @@
 
 #include "backup/agent/fence_client.h"
 #include "cli/session.h"
+#include "client/api/history.h"
 
 namespace multiraft::cli {
 namespace {
@@ -13,23 +14,19 @@ namespace {
 using agent::Fence;
 
 Exit run_fence_list(Session& session, const Arguments& /*arguments*/) {
-  const Answer answer = session.get("/v1/fences");
-  if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  if (!session.shows_tables()) {
-    session.show("", document);
-    return Exit::kOk;
-  }
+  const auto answer = session.call(client_api::list_fences());
+  if (!answer || !session.shows_tables()) return session.show_card({}, answer);
   json::array rows;
   std::string notes;
-  for (const json::value& fence : list_in(document, "fences")) {
-    rows.push_back(json::object{{"id", text_in(fence, "id")},
-                                {"phase", text_in(fence, "phase")},
-                                {"start", bytes_in(fence, "start")},
-                                {"end", bytes_in(fence, "end")},
-                                {"since", text_in(fence, "created_at")}});
+  for (const responses::Fence& fence : answer->fences) {
+    const std::string id = std::to_string(fence.id);
+    rows.push_back(json::object{{"id", id},
+                                {"phase", fence.phase},
+                                {"start", fence.span.start.value_or("")},
+                                {"end", fence.span.end.value_or("")},
+                                {"since", fence.created_at}});
     // A table would escape the backslashes in the commands of a note.
-    notes += "\n" + printable_message(text_in(fence, "id") + ": " + text_in(fence, "note")) + "\n";
+    notes += "\n" + printable_message(id + ": " + fence.note) + "\n";
   }
   session.write(to_table({{"FENCE", "id"},
                           {"PHASE", "phase"},
@@ -59,7 +56,8 @@ Exit run_fence_lift(Session& session, const Arguments& arguments) {
   agent::FenceList list;
   if (const auto failure = agent::list_fences(session.client(), list)) {
     const Exit exit = session.judge(*failure).exit;
-    return exit == Exit::kOk ? explain_backup_error(session, backup::status_of(*failure)) : exit;
+    return exit == Exit::kOk ? explain_backup_error(session, client_api::status_of(*failure))
+                             : exit;
   }
   if (arguments.has("accept-loss")) return accept_losses(session, list, arguments.text("FENCE"));
   const auto found = std::ranges::find(list.fences, arguments.text("FENCE"), &Fence::id);

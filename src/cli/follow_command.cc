@@ -134,7 +134,7 @@ Exit run_follow(Session& session, const Arguments& arguments) {
     set_status_after_cleanup(static_cast<int>(process.close() ? Exit::kOk : Exit::kFailure));
   };
   const ExitCleanup cleanup(env, close, kClosingSeconds);
-  backup::Failure end = process.run();
+  client_api::Failure end = process.run();
   stop_if_exiting();
   (void)process.close();
   if (end.status().code() == StatusCode::kWrongNode) {
@@ -184,10 +184,10 @@ void report_saved(Session& session, const storage::Storage& location,
   report.restore_point_ms = archive.snapshot_ms > 0 ? archive.snapshot_ms : archive.taken_ms;
   if (max_age_seconds > 0) report.max_age_seconds = max_age_seconds;
   agent::Record record;
-  const backup::MaybeFailure failure = agent::send_report(session.client(), report, record);
+  const client_api::MaybeFailure failure = agent::send_report(session.client(), report, record);
   if (!failure) return;
   session.complain("the backup is complete, but health will not show it: " +
-                   backup::status_of(*failure).message());
+                   client_api::status_of(*failure).message());
 }
 
 Command follow_command() {

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "cli/session.h"
+#include "client/api/groups.h"
+#include "responses/writer.h"
 
 namespace multiraft::cli {
 namespace {
@@ -16,16 +18,15 @@ const std::vector<Column> kMemberColumns = {
 Exit run_group_list(Session& session, const Arguments&) {
   json::array groups;
   bool has_stores = false;
-  Page page;
-  do {
-    page = session.get_page("/v1/groups?limit=1000" + page.next, "groups", "a list of groups");
-    if (page.exit != Exit::kOk) return page.exit;
-    for (json::value& group : page.items) {
-      has_stores |= group.as_object().contains("etcd");
-      group.as_object()["nodes"] = member_ids(group);
-      groups.push_back(std::move(group));
+  const Exit exit = session.for_each_page(client_api::list_groups(), [&](const Answer& page) {
+    for (json::value& row : rows_of(page.document, "groups")) {
+      const auto group = responses::from_json<responses::Group>(row);
+      has_stores |= group.etcd.has_value();
+      row.as_object()["nodes"] = member_ids(group.members);
+      groups.push_back(std::move(row));
     }
-  } while (!page.next.empty());
+  });
+  if (exit != Exit::kOk) return exit;
   std::vector<Column> columns = {{"GROUP", "id"},       {"NODES", "nodes"}, {"LEADER", "leader"},
                                  {"ROLE HERE", "role"}, {"TERM", "term"},   {"APPLIED", "applied"}};
   if (has_stores) columns.push_back({"ETCD PORT", "etcd.port"});
@@ -33,8 +34,9 @@ Exit run_group_list(Session& session, const Arguments&) {
   return Exit::kOk;
 }
 
-void show_store(Session& session, json::value store) {
-  store.as_object()["tls"] = store.as_object().contains("client_ca");
+void show_store(Session& session, const responses::Store& settings) {
+  json::value store = parse_json(responses::json_text(settings));
+  store.as_object()["tls"] = settings.client_ca.has_value();
   session.write("\n");
   session.show_card({{"endpoints", "endpoints"},
                      {"port", "port"},
@@ -51,10 +53,9 @@ void show_store(Session& session, json::value store) {
 }
 
 Exit run_group_show(Session& session, const Arguments& arguments) {
-  const Answer answer =
-      session.get("/v1/groups/" + client::percent_encode(arguments.text("GROUP")));
+  const auto answer = session.call(client_api::get_group(arguments.text("GROUP")));
   if (!answer) return answer.exit;
-  const json::value group = answer.json();
+  const json::value& group = answer.document;
   session.show_card({{"group", "id"},
                      {"kind", "kind"},
                      {"etag", "etag"},
@@ -69,7 +70,7 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
                      {"stopped", "stopped"}},
                     group);
   if (session.shows_tables()) {
-    if (const json::value* store = find_field(group, "etcd")) show_store(session, *store);
+    if (answer->etcd) show_store(session, *answer->etcd);
     session.write("\n");
     session.show_rows(kMemberColumns, group, "members");
   }
@@ -78,13 +79,14 @@ Exit run_group_show(Session& session, const Arguments& arguments) {
 
 Exit run_member_list(Session& session, const Arguments&) {
   if (!session.require_group()) return Exit::kUsage;
-  return session.show_rows(kMemberColumns, session.get(session.keyspace() + "/members"), "members");
+  return session.show_rows(kMemberColumns, session.call(client_api::list_members(session.group())),
+                           "members");
 }
 
 Exit run_leader_show(Session& session, const Arguments&) {
   if (!session.require_group()) return Exit::kUsage;
   return session.show_card({{"leader", "leader"}, {"term", "term"}},
-                           session.get(session.keyspace()));
+                           session.call(client_api::get_group(session.group())));
 }
 
 Exit run_leader_transfer(Session& session, const Arguments& arguments) {
@@ -95,7 +97,7 @@ Exit run_leader_transfer(Session& session, const Arguments& arguments) {
     if (!node) return session.refuse_usage("NODE is the number of a node");
     body["id"] = *node;
   }
-  const Answer answer = session.call(make_request("POST", session.keyspace() + "/leader", body));
+  const Answer answer = session.call(client_api::transfer_leader(session.group(), body));
   return session.show_rows(kMemberColumns, answer, "members");
 }
 

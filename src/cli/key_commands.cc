@@ -14,10 +14,10 @@
 #include "cli/change_printer.h"
 #include "cli/conditions.h"
 #include "cli/input.h"
-#include "cli/key_request.h"
 #include "cli/rows/transfer.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
+#include "client/api/keys.h"
 #include "client/core/resume_point.h"
 #include "client/event_stream.h"
 #include "client/problem.h"
@@ -26,6 +26,9 @@ namespace multiraft::cli {
 namespace {
 
 using client::ServerEvent;
+using client_api::add_key_parameter;
+using client_api::add_parameter;
+using client_api::Call;
 
 const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
@@ -37,46 +40,35 @@ std::string without_quotes(std::string_view etag) {
   return std::string(etag);
 }
 
-client::Request key_request(std::string method, const Session& session,
-                            const Arguments& arguments) {
-  return make_request(std::move(method), key_target(session.keyspace(), arguments.text("KEY")));
-}
-
 /// The write is retried on other nodes if the cluster can make sure that it is applied only once.
-Answer write_once(Session& session, client::Request request) {
+template <class Response>
+TypedAnswer<Response> write_once(Session& session, Call<Response> call) {
   // A write with an idempotency key cannot list several ETags.
-  request.adds_idempotency_key =
-      std::ranges::none_of(request.fields, [](const client::Field& field) {
+  call.request.adds_idempotency_key =
+      std::ranges::none_of(call.request.fields, [](const client::Field& field) {
         return field.name == "If-Match" && field.value.find(',') != std::string::npos;
       });
-  return session.call(std::move(request));
+  return session.call(std::move(call));
 }
 
-void add_parameter(std::string& target, std::string_view name, const std::string& value) {
-  target += target.find('?') == std::string::npos ? '?' : '&';
-  target += std::string(name) + "=" + client::percent_encode(value);
-}
-
-/// Two long keys fit into the target of a request only in base64.
-void add_key_parameter(std::string& target, std::string_view name, const std::string& key) {
-  constexpr size_t kLongKeyBytes = 1024;
-  if (key.size() < kLongKeyBytes) return add_parameter(target, name, key);
-  add_parameter(target, std::string(name) + "_base64", encode_base64(key, Base64::kUrl));
+/// Adds the option as the parameter `name`, if it was given.
+void add_option(client::Request& request, const Arguments& arguments, std::string_view option,
+                std::string_view name) {
+  if (arguments.has(option)) add_parameter(request, name, arguments.text(option));
 }
 
 Exit run_get(Session& session, const Arguments& arguments) {
-  client::Request request = key_request("GET", session, arguments);
-  if (arguments.has("consistency")) {
-    add_parameter(request.target, "consistency", arguments.text("consistency"));
-  }
-  if (arguments.has("snapshot-id")) {
-    if (!require_sharded_keyspace(session, "a snapshot")) return Exit::kUsage;
-    add_parameter(request.target, "snapshot", arguments.text("snapshot-id"));
-  }
+  if (arguments.has("snapshot-id") && !require_sharded_keyspace(session, "a snapshot"))
+    return Exit::kUsage;
+  const auto read = [&](auto call) -> Answer {
+    add_option(call.request, arguments, "consistency", "consistency");
+    add_option(call.request, arguments, "snapshot-id", "snapshot");
+    return session.call(std::move(call));
+  };
   const bool is_document = !session.shows_tables();
-  if (is_document) request.fields.push_back({"Accept", "application/json"});
-  const Answer answer =
-      is_document ? session.read(std::move(request)) : session.call(std::move(request));
+  const std::string& key = arguments.text("KEY");
+  const Answer answer = is_document ? read(client_api::get_item(session.group(), key))
+                                    : read(client_api::get_value(session.group(), key));
   if (answer.exit == Exit::kNotFound && client::problem_code(answer.response) == "no_such_key") {
     const std::string& group = session.options().group;
     session.complain(group.empty()
@@ -94,16 +86,12 @@ Exit run_get(Session& session, const Arguments& arguments) {
 }
 
 Exit run_put(Session& session, const Arguments& arguments) {
-  client::Request request = key_request("PUT", session, arguments);
-  request.content_type = "application/octet-stream";
-  request.body = arguments.text("VALUE");
-  if (request.body == "-") {
-    auto input = read_input("-", limits::kValueBytesMax, "a value");
-    if (!input) return session.refuse_usage(input.status().message());
-    request.body = std::move(*input);
-  }
-  if (arguments.has("ttl")) add_parameter(request.target, "ttl", arguments.text("ttl"));
-  const Answer answer = write_once(session, with_conditions(std::move(request), arguments));
+  Result<std::string> value = arguments.text("VALUE");
+  if (*value == "-") value = read_input("-", limits::kValueBytesMax, "a value");
+  if (!value) return session.refuse_usage(value.status().message());
+  Call<> put = client_api::put_value(session.group(), arguments.text("KEY"), std::move(*value));
+  add_option(put.request, arguments, "ttl", "ttl");
+  const Answer answer = write_once(session, with_conditions(std::move(put), arguments));
   if (answer) {
     session.show("", json::object{{"etag", without_quotes(answer.response.field("ETag"))}});
   }
@@ -119,15 +107,13 @@ Exit run_add(Session& session, const Arguments& arguments) {
                    {"by", std::to_string(by)}};
   if (arguments.has("ttl")) add["ttl"] = parse_number(arguments.text("ttl")).value_or(0);
   const std::string body = R"({"then":[{"add":)" + to_json(add) + "}]}";
-  const Answer answer = write_once(session, make_post(session.keyspace() + "/txn", body));
+  const auto answer = write_once(session, client_api::run_transaction(session.group(), body));
   if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  boost::system::error_code error;
-  const json::value* result = document.find_pointer("/results/0/add", error);
-  if (result == nullptr) {
+  if (answer->results.empty() || !answer->results.front().add) {
     return session.fail(Exit::kUnknown, "the response contains no sum; check --endpoints");
   }
-  session.show(bytes_in(*result, "value") + "\n", *result);
+  session.show(answer->results.front().add->value.value_or("") + "\n",
+               rows_of(answer.document, "results").front().at("add"));
   return Exit::kOk;
 }
 
@@ -139,66 +125,55 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   (void)explain_wildcard(session, arguments.text("KEY"));
-  std::string target = session.keyspace() + "/kv";
+  Call<> deletion = client_api::delete_span(group);
   if (arguments.text("KEY").empty()) {
     // The server refuses an empty prefix. This is the lowest key.
-    add_key_parameter(target, "start", std::string(1, '\0'));
+    add_key_parameter(deletion.request, "start", std::string(1, '\0'));
   } else {
-    add_key_parameter(target, "prefix", arguments.text("KEY"));
+    add_key_parameter(deletion.request, "prefix", arguments.text("KEY"));
   }
-  return write_once(session, make_request("DELETE", std::move(target))).exit;
+  return write_once(session, std::move(deletion)).exit;
 }
 
 Exit run_del(Session& session, const Arguments& arguments) {
   if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
-  client::Request request = key_request("DELETE", session, arguments);
-  const Answer answer = write_once(session, with_conditions(std::move(request), arguments));
+  Call<> deletion = client_api::delete_key(session.group(), arguments.text("KEY"));
+  const Answer answer = write_once(session, with_conditions(std::move(deletion), arguments));
   if (answer) {
     session.show("", json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }
   return answer.exit;
 }
 
-Exit count_keys(Session& session, std::string target) {
-  add_parameter(target, "count_only", "true");
-  const Answer answer = session.get(std::move(target));
-  if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  const json::value* count = find_field(document, "count");
-  session.show(to_json(count != nullptr ? *count : json::value()), document);
-  return Exit::kOk;
-}
-
 /// Prints each page when it arrives. Only the first request gets `start`, because a token takes its
 /// place.
-Exit list_keys(Session& session, const Arguments& arguments, std::string target,
+Exit list_keys(Session& session, const Arguments& arguments, const Call<responses::KeyPage>& scan,
                const std::optional<std::string>& start, uint64_t left) {
-  if (arguments.has("count")) {
-    if (start) add_key_parameter(target, "start", *start);
-    return count_keys(session, std::move(target));
-  }
-  if (arguments.has("keys-only")) add_parameter(target, "keys_only", "true");
-
-  Page page;
+  const bool is_keys_only = arguments.has("keys-only");
+  std::string token;
   do {
-    std::string query = target;
-    add_parameter(query, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
-    if (page.next.empty() && start) add_key_parameter(query, "start", *start);
-    page = session.get_page(query + page.next, "items", "a page of keys");
-    if (page.exit != Exit::kOk) return page.exit;
-    for (const json::value& item : page.items) {
-      if (!session.shows_tables()) {
-        session.show_item(item);
-      } else {
-        session.write(printable(bytes_in(item, "key")));
-        if (!arguments.has("keys-only")) {
-          session.write("\t" + printable(bytes_in(item, "value")));
-        }
-        session.write("\n");
-      }
+    auto call = Call<responses::KeyPage>(scan).with_parameter("page_token", token);
+    if (token.empty() && start) add_key_parameter(call.request, "start", *start);
+    if (arguments.has("count")) {
+      const auto answer = session.call(std::move(call));
+      if (answer) session.show(std::to_string(answer->count.value_or(0)) + "\n", answer.document);
+      return answer.exit;
     }
-    left -= std::min<uint64_t>(left, page.items.size());
-  } while (!page.next.empty() && left > 0);
+    if (is_keys_only) add_parameter(call.request, "keys_only", "true");
+    add_parameter(call.request, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
+    const auto page = read_key_page(session, std::move(call));
+    if (!page) return page.exit;
+    if (session.shows_tables()) {
+      for (const auto& item : *page->items) {
+        session.write(printable(item.key) +
+                      (is_keys_only ? "" : "\t" + printable(item.value.value_or(""))) + "\n");
+      }
+    } else {
+      for (const json::value& item : rows_of(page.document, "items")) session.show_item(item);
+    }
+    left -= std::min<uint64_t>(left, page->items->size());
+    token = page->next_page_token.value_or("");
+  } while (!token.empty() && left > 0);
   return Exit::kOk;
 }
 
@@ -215,6 +190,8 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   if (!has_id) (void)explain_wildcard(session, arguments.text("PREFIX"));
+  auto scan = arguments.has("count") ? client_api::count_keys(session.group())
+                                     : client_api::scan_keys(session.group());
   if (arguments.has("snapshot")) {
     if (looks_like_snapshot_id(arguments.text("PREFIX"))) {
       return session.refuse_usage(
@@ -225,18 +202,18 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     if (auto failure = snapshots.holder().take(*span, snapshot)) {
       return explain_failure(session, std::move(*failure));
     }
-    return list_keys(session, arguments, "/v1/kv?" + snapshot.parameter(), std::nullopt, limit);
+    add_parameter(scan.request, "snapshot", snapshot.id);
+    return list_keys(session, arguments, scan, std::nullopt, limit);
   }
-  std::string target = session.keyspace() + "/kv";
-  if (has_id) add_parameter(target, "snapshot", arguments.text("snapshot-id"));
+  add_option(scan.request, arguments, "snapshot-id", "snapshot");
   std::optional<std::string> start;
   if (arguments.has("start")) start = span->start;
   if (arguments.has("end")) {
-    add_key_parameter(target, "end", span->end);
+    add_key_parameter(scan.request, "end", span->end);
   } else if (!start && (!has_id || !span->start.empty())) {
-    add_key_parameter(target, "prefix", span->start);
+    add_key_parameter(scan.request, "prefix", span->start);
   }
-  return list_keys(session, arguments, std::move(target), start, limit);
+  return list_keys(session, arguments, scan, start, limit);
 }
 
 Exit run_txn(Session& session, const Arguments& arguments) {
@@ -246,22 +223,21 @@ Exit run_txn(Session& session, const Arguments& arguments) {
   const bool may_write = text->find("\"put\"") != text->npos ||
                          text->find("\"delete\"") != text->npos ||
                          text->find("\"add\"") != text->npos;
-  client::Request request = make_post(session.keyspace() + "/txn", std::move(*text));
-  const Answer answer =
-      may_write ? write_once(session, std::move(request)) : session.call(std::move(request));
+  auto call = client_api::run_transaction(session.group(), std::move(*text));
+  const auto answer =
+      may_write ? write_once(session, std::move(call)) : session.call(std::move(call));
   if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  session.show(to_json(document), document);
-  const json::value* succeeded = find_field(document, "succeeded");
-  return succeeded != nullptr && *succeeded == false ? Exit::kPrecondition : Exit::kOk;
+  session.show(to_json(answer.document), answer.document);
+  return answer->succeeded ? Exit::kOk : Exit::kPrecondition;
 }
 
 void print_event(Session& session, const ServerEvent& event) {
   const json::value data = parse_json(event.data);
   if (!data.is_object()) return;
   if (session.shows_tables()) {
-    session.write(event.name + "\t" + printable(bytes_in(data, "key")) + "\t" +
-                  printable(bytes_in(data, "value")) + "\n");
+    const auto change = responses::from_json<responses::Change>(data);
+    session.write(event.name + "\t" + printable(change.key) + "\t" +
+                  printable(change.value.value_or("")) + "\n");
   } else {
     json::object line = data.as_object();
     line["event"] = event.name;
@@ -273,10 +249,10 @@ void print_event(Session& session, const ServerEvent& event) {
 
 /// Only the last change of an index has the index as its id, but all have it as their etag.
 ServerEvent with_own_index(ServerEvent event) {
-  const json::value data = parse_json(event.data);
-  if (std::string etag = bytes_in(data, "etag"); !etag.empty()) event.id = std::move(etag);
+  const auto change = responses::from_text<responses::Change>(event.data);
   // Except the values of transactions across ranges, which name their index.
-  if (std::string index = bytes_in(data, "index"); !index.empty()) event.id = std::move(index);
+  const uint64_t index = change.index.value_or(change.etag);
+  if (index != 0) event.id = std::to_string(index);
   return event;
 }
 
@@ -333,11 +309,12 @@ Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
     return session.refuse_usage(opened.message());
   }
   session.spread_load();
-  backup::Failure end = backup::read_changes(session.client(), session.environment(),
-                                             {KeySpan::with_prefix(arguments.text("PREFIX")),
-                                              printer.first_position(), printer.checkpoint_ns()},
-                                             printer);
-  const bool is_gone = backup::is_history_gone(end);
+  client_api::Failure end =
+      backup::read_changes(session.client(), session.environment(),
+                           {KeySpan::with_prefix(arguments.text("PREFIX")),
+                            printer.first_position(), printer.checkpoint_ns()},
+                           printer);
+  const bool is_gone = client_api::is_history_gone(end);
   const Exit exit = explain_failure(session, std::move(end));
   if (is_gone) {
     session.complain(
@@ -353,21 +330,21 @@ Exit run_watch(Session& session, const Arguments& arguments) {
   if (arguments.has("checkpoint") || arguments.has("position") || arguments.has("position-file")) {
     return watch_with_checkpoints(session, arguments);
   }
-  std::string target = session.keyspace() + "/watch";
-  add_key_parameter(target, "prefix", arguments.text("PREFIX"));
+  Call<> watch =
+      client_api::watch_keys(session.group()).with_key("prefix", arguments.text("PREFIX"));
   const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
   if (arguments.has("from-index") && !from)
     return session.refuse_usage("--from-index must be a number");
-  if (from) add_parameter(target, "from_index", std::to_string(*from));
+  if (from) add_parameter(watch.request, "from_index", std::to_string(*from));
   WatchPosition position(from);
   // Replaces `position` once the keys are in several ranges.
   client_core::ResumePoint<ServerEvent, std::string> merged;
-  std::string history;  // To which the position belongs. Nodes of 0.3.0 name none.
+  std::string history;  // To which the position belongs.
   bool has_begun = false;
   bool is_outage_reported = false;
   session.spread_load();
   for (;;) {
-    client::Request request = make_request("GET", target);
+    client::Request request = watch.request;
     if (!merged.position().empty()) {
       request.fields.push_back({"Last-Event-ID", merged.position()});
     } else if (const auto after = position.resume(); after && has_begun) {
@@ -402,10 +379,7 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     if (excess != nullptr) return session.fail(Exit::kFailure, excess);
     if (!is_stream(response)) {
       const bool can_resume = position.is_known() || !merged.position().empty();
-      const bool waits = response
-                             ? has_begun && is_outage(response->status)
-                             : can_resume && response.status().code() != StatusCode::kWrongNode &&
-                                   !is_revoked_certificate(response.status());
+      const bool waits = (response ? has_begun : can_resume) && client_api::is_temporary(response);
       if (!waits) return end_watch(session, std::move(response), has_begun);
       if (!std::exchange(is_outage_reported, true)) session.report_outage(response);
       std::this_thread::sleep_for(kPause);

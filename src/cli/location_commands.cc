@@ -171,10 +171,10 @@ bool may_report(Session& session, const Arguments& arguments, storage::Storage& 
   const std::unique_ptr<client::Client> client = brief_client(session);
   if (!client) return true;
   std::optional<agent::Record> record;
-  const backup::MaybeFailure failure = agent::read_record(*client, identity.name, record);
+  const client_api::MaybeFailure failure = agent::read_record(*client, identity.name, record);
   if (!failure && (!record || record->location_id != identity.id)) return true;
   const Result<bool> is_recorded =
-      failure ? Result<bool>(backup::status_of(*failure))
+      failure ? Result<bool>(client_api::status_of(*failure))
               : agent::is_recorded_location(session.environment(), *client, location,
                                             address_of(location, arguments), *record);
   if (is_recorded && *is_recorded) return true;

@@ -55,6 +55,7 @@ int run(int argc, const char* const* argv) {
     return static_cast<int>(Exit::kUsage);
   }
   access->names = std::make_shared<client::HostNames>();
+  access->checks_release = true;
   Session session(std::move(*options), *env, std::move(*access));
   const Exit exit = conclude_withdrawal(session, line.command->run(session, line.arguments));
   session.flush();

@@ -97,7 +97,7 @@ std::string list_text(const json::array& items, std::string_view between_sentenc
 }
 
 std::string cell(const json::value& row, const Column& column, std::string_view between_sentences) {
-  const json::value* value = find_field(row, column.field);
+  const json::value* value = responses::find_field(row, column.field);
   if (value == nullptr || value->is_null()) return "-";
   if (value->is_string()) {
     const std::string text = printable(std::string_view(value->as_string()));

@@ -7,17 +7,14 @@
 #include "base/typed_text.h"
 #include "cli/conditions.h"
 #include "cli/session.h"
+#include "client/api/placement.h"
 
 namespace multiraft::cli {
 namespace {
 
-Exit put(Session& session, std::string target, const json::object& body) {
-  return session.call(make_request("PUT", std::move(target), body)).exit;
-}
-
 Exit show_status(Session& session, const Answer& answer) {
   if (!answer) return answer.exit;
-  const json::value status = answer.json();
+  const json::value& status = answer.document;
   session.show_card({{"enabled", "enabled"},
                      {"paused", "paused"},
                      {"forced", "forced"},
@@ -45,17 +42,16 @@ Exit show_status(Session& session, const Answer& answer) {
 }
 
 Exit run_status(Session& session, const Arguments&) {
-  return show_status(session, session.get("/v1/placement"));
+  return show_status(session, session.call(client_api::get_placement()));
 }
 Exit run_force(Session& session, const Arguments&) {
-  return show_status(
-      session, session.call(make_request("PUT", "/v1/placement", json::object{{"force", true}})));
+  return show_status(session, session.call(client_api::force_placement()));
 }
 Exit run_pause(Session& session, const Arguments&) {
-  return put(session, "/v1/placement", json::object{{"paused", true}});
+  return session.call(client_api::pause_placement(true)).exit;
 }
 Exit run_resume(Session& session, const Arguments&) {
-  return put(session, "/v1/placement", json::object{{"paused", false}});
+  return session.call(client_api::pause_placement(false)).exit;
 }
 
 Exit run_rule_list(Session& session, const Arguments&) {
@@ -70,11 +66,7 @@ Exit run_rule_list(Session& session, const Arguments&) {
                             {"ISOLATION", "isolation"},
                             {"LEADERS", "leaders"},
                             {"ETAG", "etag"}},
-                           session.get("/v1/placement/rules"), "rules");
-}
-
-std::string rule_target(const Arguments& arguments) {
-  return "/v1/placement/rules/" + client::percent_encode(arguments.text("ID"));
+                           session.call(client_api::list_rules()), "rules");
 }
 
 json::array split_at_commas(const std::string& text) {
@@ -102,12 +94,12 @@ Exit run_rule_set(Session& session, const Arguments& arguments) {
   for (const std::string name : {"isolation", "delimiter"}) {
     if (arguments.has(name)) rule[name] = arguments.text(name);
   }
-  return session.call(with_conditions(make_request("PUT", rule_target(arguments), rule), arguments))
+  return session.call(with_conditions(client_api::put_rule(arguments.text("ID"), rule), arguments))
       .exit;
 }
 
 Exit run_rule_remove(Session& session, const Arguments& arguments) {
-  return session.call(with_conditions(make_request("DELETE", rule_target(arguments)), arguments))
+  return session.call(with_conditions(client_api::delete_rule(arguments.text("ID")), arguments))
       .exit;
 }
 

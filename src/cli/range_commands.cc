@@ -6,24 +6,22 @@
 
 #include "base/base64.h"
 #include "cli/session.h"
+#include "client/api/groups.h"
 
 namespace multiraft::cli {
 namespace {
 
-/// A border as it appears in a table. Keys that are not text arrive as base64.
-std::string border_of(const json::value& range, const std::string& name,
-                      std::string_view if_empty) {
-  const std::string key = bytes_in(range, name);
+std::string boundary_text(const std::string& key, std::string_view if_empty) {
   return key.empty() ? std::string(if_empty) : "\"" + printable(key) + "\"";
 }
 
-/// Adds texts for people to the answer of the node.
-void make_readable(json::value& range) {
-  if (!range.is_object()) return;
-  json::object& fields = range.as_object();
-  fields["from"] = border_of(range, "start", "(first key)");
-  fields["to"] = border_of(range, "end", "(last key)");
-  fields["nodes"] = member_ids(range);
+/// Adds texts for people to the object of a range.
+void make_readable(json::value& row) {
+  const auto range = responses::from_json<responses::Range>(row);
+  json::object& fields = row.as_object();
+  fields["from"] = boundary_text(range.start, "(first key)");
+  fields["to"] = boundary_text(range.end, "(last key)");
+  fields["nodes"] = member_ids(range.members);
 }
 
 const std::vector<Column> kReplicaColumns = {
@@ -35,18 +33,15 @@ const std::vector<Column> kRangeColumns = {{"RANGE", "id"},      {"FROM", "from"
 
 Exit run_range_list(Session& session, const Arguments& arguments) {
   json::array ranges;
-  Page page;
-  do {
-    const std::string query = arguments.has("key")
-                                  ? "key=" + client::percent_encode(arguments.text("key"))
-                                  : "limit=1000" + page.next;
-    page = session.get_page("/v1/ranges?" + query, "ranges", "a list of ranges");
-    if (page.exit != Exit::kOk) return page.exit;
-    for (json::value& range : page.items) {
+  const auto list = arguments.has("key") ? client_api::find_range(arguments.text("key"))
+                                         : client_api::list_ranges();
+  const Exit exit = session.for_each_page(list, [&](const Answer& page) {
+    for (json::value& range : rows_of(page.document, "ranges")) {
       if (session.shows_tables()) make_readable(range);
       ranges.push_back(std::move(range));
     }
-  } while (!page.next.empty());
+  });
+  if (exit != Exit::kOk) return exit;
   std::vector<Column> columns = kRangeColumns;
   columns.push_back({"SIZE", "size_bytes"});
   columns.push_back({"WRITES/S", "writes_per_s"});
@@ -58,10 +53,9 @@ Exit run_range_list(Session& session, const Arguments& arguments) {
 
 Exit run_range_show(Session& session, const Arguments& arguments) {
   if (!parse_number(arguments.text("RANGE"))) return session.refuse_usage(kRangeIsANumber);
-  const Answer answer =
-      session.get("/v1/ranges/" + client::percent_encode(arguments.text("RANGE")));
+  const auto answer = session.call(client_api::get_range(arguments.text("RANGE")));
   if (!answer) return answer.exit;
-  json::value range = answer.json();
+  json::value range = answer.document;
   if (session.shows_tables()) make_readable(range);
   session.show_card({{"range", "id"},
                      {"from", "from"},
@@ -86,13 +80,13 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
   if (session.shows_tables()) {
     session.write("\n");
     session.show_rows(kReplicaColumns, range, "members");
-    if (const json::value* locks = find_field(range, "locks")) {
+    if (answer->locks) {
       session.write("\n");
       session.show_rows({{"LOCKED KEY", "key"},
                          {"HOME", "home"},
                          {"COORDINATOR", "coordinator"},
                          {"AGE MS", "age_ms"}},
-                        *locks, "oldest");
+                        range, "locks.oldest");
     }
   }
   return Exit::kOk;
@@ -106,26 +100,11 @@ Exit run_range_split(Session& session, const Arguments& arguments) {
     if (!seconds) return session.refuse_usage("--sticky takes a number of seconds");
     body["sticky_seconds"] = *seconds;
   }
-  const Answer answer = session.call(make_request("POST", "/v1/ranges/split", body));
+  const Answer answer = session.call(client_api::split_ranges(body));
   if (!answer) return answer.exit;
-  json::value document = answer.json();
-  if (session.shows_tables()) {
-    for (json::value& range : document.at("ranges").as_array()) make_readable(range);
-  }
-  session.show_rows(kRangeColumns, document, "ranges");
-  return Exit::kOk;
-}
-
-/// Adds the first keys of the ranges that the query lists, except for the start of the keyspace.
-Exit list_boundaries(Session& session, const std::string& query, std::vector<std::string>& keys) {
-  Page page;
-  do {
-    page = session.get_page("/v1/ranges?" + query + page.next, "ranges", "a list of ranges");
-    if (page.exit != Exit::kOk) return page.exit;
-    for (const json::value& range : page.items) {
-      if (std::string key = bytes_in(range, "start"); !key.empty()) keys.push_back(std::move(key));
-    }
-  } while (!page.next.empty());
+  json::array ranges = rows_of(answer.document, "ranges");
+  for (json::value& range : ranges) make_readable(range);
+  session.show(to_table(kRangeColumns, ranges), answer.document);
   return Exit::kOk;
 }
 
@@ -134,10 +113,15 @@ Exit run_range_release(Session& session, const Arguments& arguments) {
   constexpr size_t kKeysPerRequest = 10;
   const bool is_all = arguments.has("all");
   if (is_all == arguments.has("KEY")) return session.refuse_usage("give either a KEY or --all");
-  const std::string query =
-      is_all ? "limit=1000" : "key=" + client::percent_encode(arguments.text("KEY"));
   std::vector<std::string> keys;
-  if (const Exit exit = list_boundaries(session, query, keys); exit != Exit::kOk) return exit;
+  const auto list =
+      is_all ? client_api::list_ranges() : client_api::find_range(arguments.text("KEY"));
+  const Exit exit = session.for_each_page(list, [&keys](const auto& page) {
+    for (const responses::Range& range : page->ranges) {
+      if (!range.start.empty()) keys.push_back(range.start);
+    }
+  });
+  if (exit != Exit::kOk) return exit;
   if (!is_all && (keys.empty() || keys.front() != arguments.text("KEY"))) {
     return session.fail(Exit::kNotFound,
                         "no range begins at this key; `range list` shows the boundaries");
@@ -147,8 +131,8 @@ Exit run_range_release(Session& session, const Arguments& arguments) {
     for (; next < keys.size() && batch.size() < kKeysPerRequest; ++next) {
       batch.emplace_back(encode_base64(keys[next]));
     }
-    const Answer answer = session.call(make_request(
-        "POST", "/v1/ranges/release", json::object{{"keys_base64", std::move(batch)}}));
+    const Answer answer = session.call(
+        client_api::release_boundaries(json::object{{"keys_base64", std::move(batch)}}));
     if (!answer) return answer.exit;
   }
   session.show("released boundaries: " + std::to_string(keys.size()) + "\n",

@@ -9,11 +9,11 @@
 #include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "backup/restore_journal.h"
-#include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
+#include "client/api/retry.h"
 
 namespace multiraft::cli {
 namespace {
@@ -59,7 +59,7 @@ bool await_later_point(Session& session, const Arguments& arguments, storage::St
   const env::MonotonicTime deadline = env.clock().now() + left_ms * env::kMillisecond;
   session.show_progress("waiting for the first restore point after that time");
   for (Backoff pauses(100 * env::kMillisecond, 2 * env::kSecond); env.clock().now() < deadline;) {
-    backup::wait_for(env, pauses.next_ns());
+    (void)client_api::pause(env, pauses.next_ns());
     catalog = with_chosen_history(agent::Catalog::load(location), arguments);
     if (!catalog) return false;
     const std::vector<agent::Point> points = catalog->restore_points();

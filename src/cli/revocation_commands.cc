@@ -4,7 +4,6 @@
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
-#include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,14 +14,17 @@
 #include "cli/input.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
+#include "client/api/access.h"
+#include "client/api/cluster.h"
 #include "client/endpoint.h"
 #include "security/trust_records.h"
 
 namespace multiraft::cli {
 namespace {
 
-constexpr const char* kRevocationsPath = "/v1/auth/revocations";
-constexpr const char* kConfirmationTarget = "/v1/auth/revocations?confirm=true";
+client_api::Call<responses::Revocations> await_confirmations() {
+  return client_api::list_revocations().with_parameter("confirm", "true");
+}
 
 /// Only the first certificate of a file is meant, because the others are its CAs.
 Result<security::NamedKey> named_key(const Arguments& arguments) {
@@ -37,15 +39,11 @@ Result<security::NamedKey> named_key(const Arguments& arguments) {
   return std::move(keys->front());
 }
 
-std::string revocation_target(const security::NamedKey& key) {
-  return std::string(kRevocationsPath) + "/" + key.fingerprint;
-}
-
 Exit run_security_revoke(Session& session, const Arguments& arguments) {
   const Result<security::NamedKey> key = named_key(arguments);
   if (!key) return session.refuse_usage(key.status().message());
   const json::object body{{"note", arguments.has("note") ? arguments.text("note") : key->name}};
-  const Answer answer = session.call(make_request("PUT", revocation_target(*key), body));
+  const Answer answer = session.call(client_api::revoke_certificate(key->fingerprint, body));
   if (!answer) return answer.exit;
   session.show("revoked " + key->fingerprint + "\n",
                json::object{{"fingerprint", key->fingerprint}});
@@ -55,32 +53,30 @@ Exit run_security_revoke(Session& session, const Arguments& arguments) {
 Exit run_security_reinstate(Session& session, const Arguments& arguments) {
   const Result<security::NamedKey> key = named_key(arguments);
   if (!key) return session.refuse_usage(key.status().message());
-  const Exit exit = session.call(make_request("DELETE", revocation_target(*key))).exit;
+  const Exit exit = session.call(client_api::reinstate_certificate(key->fingerprint)).exit;
   session.take_unconfirmed();  // A node that lacks this change gives nobody too much access.
   return exit;
 }
 
 Exit run_security_confirm(Session& session, const Arguments&) {
-  return session.get(kConfirmationTarget).exit;
+  return session.call(await_confirmations()).exit;
 }
 
 Exit run_security_revocations(Session& session, const Arguments&) {
   return session.show_rows({{"FINGERPRINT", "fingerprint"}, {"STATE", "state"}, {"NOTE", "note"}},
-                           session.get(kRevocationsPath), "revocations");
+                           session.call(client_api::list_revocations()), "revocations");
 }
 
 bool is_secure(Session& session) {
-  const std::string mode = text_in(session.peek("/v1/auth/whoami"), "security");
+  const std::string mode = session.peek(client_api::get_identity())->security;
   return mode == "strict" || mode == "permissive";
 }
 
 /// Empty if the node does not tell, for example because the caller has just lost its access.
 std::optional<UnconfirmedNodes> ask_for_confirmations(client::Client& client) {
-  client::Request request = make_request("GET", kConfirmationTarget);
-  request.retry = false;
-  const auto response = client.call(std::move(request));
-  if (!response || response->status != 200) return std::nullopt;
-  return UnconfirmedNodes::of(*response);
+  const auto reply = client_api::send(client, await_confirmations().once());
+  if (!reply) return std::nullopt;
+  return UnconfirmedNodes::of(reply.response());
 }
 
 Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes) {
@@ -121,12 +117,10 @@ Exit conclude_withdrawal(Session& session, Exit exit, const std::string& removed
 bool avoid_removed_node(Session& session, const std::string& node,
                         const client::Response& response) {
   if (response.field("Multiraft-Served-By") != node || !is_secure(session)) return true;
-  const json::value nodes = session.peek("/v1/nodes");
-  for (const json::value& other : list_in(nodes, "nodes")) {
-    const json::value* id = find_field(other, "id");
-    if (id == nullptr || json::serialize(*id) == node || text_in(other, "state") == "dead")
-      continue;
-    std::string endpoint = text_in(other, "api_address");
+  const auto nodes = session.peek(client_api::list_nodes());
+  for (const responses::Node& other : nodes->nodes) {
+    if (std::to_string(other.id) == node || other.state == "dead") continue;
+    std::string endpoint = other.api_address;
     // An address without a host is on the machine that has responded.
     if (endpoint.starts_with(':')) {
       endpoint.insert(0, response.endpoint.substr(0, response.endpoint.rfind(':')));
@@ -134,9 +128,7 @@ bool avoid_removed_node(Session& session, const std::string& node,
     Result<env::Address> address = client::parse_endpoint(endpoint);
     if (!address) continue;
     auto client = session.client_for(std::move(*address), session.options().client);
-    client::Request probe = make_request("GET", "/v1/auth/whoami");
-    probe.retry = false;
-    if (const auto probed = client->call(std::move(probe)); probed && probed->status == 200) {
+    if (client_api::send(*client, client_api::get_identity().once())) {
       session.continue_with(std::move(client));
       return true;
     }
@@ -146,12 +138,10 @@ bool avoid_removed_node(Session& session, const std::string& node,
 
 bool explain_certificate_of_removed_node(Session& session, const std::string& node) {
   if (!is_secure(session)) return false;
-  const json::value table = session.peek(kRevocationsPath);
-  for (const json::value& keys : list_in(table, "nodes")) {
-    const json::value* is_revoked = find_field(keys, "revoked_on_removal");
-    const json::value* id = find_field(keys, "id");
-    if (id == nullptr || json::serialize(*id) != node || is_revoked == nullptr) continue;
-    if (*is_revoked == json::value(true)) {
+  const auto table = session.peek(client_api::list_revocations());
+  for (const responses::NodeCertificate& keys : table->nodes) {
+    if (std::to_string(keys.id) != node) continue;
+    if (keys.revoked_on_removal) {
       session.complain("the certificate of node " + node + " will be revoked once it has left");
       return false;
     }
@@ -167,15 +157,14 @@ bool explain_certificate_of_removed_node(Session& session, const std::string& no
   return true;
 }
 
-void warn_of_rights_after_recovery(Session& session, const json::array& removed) {
-  if (text_in(session.peek("/v1/auth/whoami"), "security") == "off") return;
+void warn_of_rights_after_recovery(Session& session, const std::vector<uint64_t>& removed) {
+  if (session.peek(client_api::get_identity())->security == "off") return;
   session.complain(returned_rights_warning("while the remaining nodes were down or behind"));
-  const json::value table = session.peek(kRevocationsPath);
-  for (const json::value& id : removed) {
-    const std::string node = "node " + json::serialize(id);
-    const bool is_revoked = std::ranges::any_of(
-        list_in(table, "revocations"),
-        [&](const json::value& each) { return text_in(each, "note") == node + " was removed"; });
+  const auto table = session.peek(client_api::list_revocations());
+  for (const uint64_t id : removed) {
+    const std::string node = "node " + std::to_string(id);
+    const bool is_revoked = std::ranges::count(table->revocations, node + " was removed",
+                                               &responses::Revocation::note) > 0;
     session.complain(is_revoked ? "the key of " + node + " is revoked, so its machine needs a " +
                                       "new key and certificate to join again"
                                 : node + " may keep its access, because it had no key of its " +

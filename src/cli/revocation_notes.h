@@ -1,7 +1,9 @@
 #pragma once
 // What other commands tell the user about revocations.
 
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "cli/session.h"
 
@@ -21,6 +23,6 @@ bool avoid_removed_node(Session& session, const std::string& node,
 bool explain_certificate_of_removed_node(Session& session, const std::string& node);
 /// Names the rights that a recovery may have brought back, and the `removed` nodes whose keys it
 /// has not revoked. Silent if security is off.
-void warn_of_rights_after_recovery(Session& session, const json::array& removed);
+void warn_of_rights_after_recovery(Session& session, const std::vector<uint64_t>& removed);
 
 }  // namespace multiraft::cli

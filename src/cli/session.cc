@@ -12,8 +12,9 @@
 #include "base/typed_text.h"
 #include "cli/credentials.h"
 #include "cli/exit_cleanup.h"
-#include "cli/key_request.h"
+#include "client/api/cluster.h"
 #include "client/problem.h"
+#include "responses/problem.h"
 
 namespace multiraft::cli {
 namespace {
@@ -124,27 +125,13 @@ void Session::spread_load() {
   has_chosen_endpoint_ = false;
 }
 
-Answer Session::call(client::Request request) {
-  if (request.method == "GET") return judge(send(std::move(request)));
-  return judge_write(send_write(std::move(request)));
-}
-
 Result<client::Response> Session::send_write(client::Request request) {
   // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
   // then stays with the one that has answered.
   if (access_.may_have_alternatives() && !std::exchange(has_chosen_endpoint_, true)) {
-    auto alive = client_->call(make_request("GET", "/livez"));
+    auto alive = client_->call(client_api::get_livez().request);
     if (!alive) return alive.status();
   }
-  return send(std::move(request));
-}
-
-Result<client::Response> Session::send(client::Request request) {
-  std::optional<std::string> older_target = with_key_in_path(request.target);
-  if (!older_target) return client_->call(std::move(request));
-  Result<client::Response> response = client_->call(request);
-  if (!response || !refuses_key_in_query(*response)) return response;
-  request.target = std::move(*older_target);
   return client_->call(std::move(request));
 }
 
@@ -168,6 +155,7 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
     if (response.status().code() == StatusCode::kWrongNode) {
       return {fail(Exit::kUnavailable, why), {}, /*is_other_cluster=*/true};
     }
+    if (response.status().code() == StatusCode::kUnsupported) return {refuse_usage(why), {}};
     if (is_revoked_certificate(response.status())) return {refuse_certificate(why), {}};
     complain(why + (unknown ? kUnknownOutcomeAdvice
                             : "; nothing was changed. " + next_step(why, options_.client)));
@@ -190,43 +178,11 @@ Exit Session::refuse_certificate(const std::string& why) {
               "the client certificate is revoked; ask an admin for a new one (" + why + ")");
 }
 
-Answer Session::read(client::Request request) {
-  Answer answer = judge(send(std::move(request)));
-  if (answer && !answer.json().is_object()) {
-    complain("the response from " + answer.response.endpoint +
-             (has_too_many_values(answer.response.body)
-                  ? " is too large: a JSON document has at most " + std::to_string(kJsonValuesMax) +
-                        " names and values"
-                  : " is not a valid JSON document"));
-    answer.exit = Exit::kFailure;
+void Session::parse(Answer& answer, const client_api::Shape& shape, Exit if_malformed) {
+  if (!answer) return;
+  if (const auto failure = client_api::read_document(answer.response, shape, answer.document)) {
+    answer.exit = fail(if_malformed, client_api::status_of(*failure).message());
   }
-  return answer;
-}
-
-Page Session::get_page(std::string target, std::string_view field, std::string_view what) {
-  const Answer answer = get(std::move(target));
-  if (!answer) {
-    return {answer.exit, {}, {}, client::problem_code(answer.response) == "snapshot_expired"};
-  }
-  json::value page = answer.json();
-  json::array* items = find_list(page, field);
-  const json::value* next = find_field(page, "next_page_token");
-  if (items == nullptr || (next != nullptr && !next->is_string())) {
-    return {fail(Exit::kFailure, "the response is not " + std::string(what))};
-  }
-  const std::string token = client::percent_encode(text_in(page, "next_page_token"));
-  return {Exit::kOk, std::move(*items), token.empty() ? "" : "&page_token=" + token};
-}
-
-json::value Session::peek(std::string target) {
-  client::Request request = make_request("GET", std::move(target));
-  request.retry = false;
-  const auto response = client_->call(std::move(request));
-  return response ? parse_json(response->body) : json::value();
-}
-
-std::string Session::keyspace() const {
-  return options_.group.empty() ? "/v1" : "/v1/groups/" + options_.group;
 }
 
 bool Session::require_group() {
@@ -238,9 +194,9 @@ bool Session::require_group() {
   return !options_.group.empty();
 }
 
-std::string Session::wait_parameter() const {
+std::string Session::server_wait() const {
   constexpr int64_t kWaitMaxMs = 300'000;  // Servers refuse more.
-  return "wait=" + std::to_string(std::min(options_.client.timeout_ms * 2 / 3, kWaitMaxMs)) + "ms";
+  return std::to_string(std::min(options_.client.timeout_ms * 2 / 3, kWaitMaxMs)) + "ms";
 }
 
 /// Servers send errors as application/problem+json; a proxy may send anything.
@@ -253,18 +209,18 @@ Exit Session::explain(const client::Response& response, bool is_write) {
     }
     return exit_of_foreign(response.status);
   }
-  const json::value problem = parse_json(response.body);
-  const std::string code = text_in(problem, "code");
+  const auto problem = responses::from_text<responses::Problem>(response.body);
+  const std::string& code = problem.code;
   if ((options_.group.empty() && code == "no_such_path") || code == "method_not_allowed") {
     complain("the node at " + response.endpoint + " is too old for this request: upgrade it, " +
              "or name an upgraded node with --endpoints");
     return Exit::kUsage;
   }
-  std::string text = text_in(problem, "title");
+  std::string text = problem.title;
   if (text.empty())
     text = "the server responded with HTTP status " + std::to_string(response.status);
-  if (const std::string detail = text_in(problem, "detail"); !detail.empty()) text += ": " + detail;
-  const bool is_unknown = text_in(problem, "outcome") == "unknown";
+  if (!problem.detail.empty()) text += ": " + problem.detail;
+  const bool is_unknown = problem.outcome == "unknown";
   if (is_write && is_unknown) text += kUnknownOutcomeAdvice;
   complain(text + " (" + code + ", " + response.endpoint + ")");
   return is_unknown ? Exit::kUnknown : exit_of(response.status);
@@ -277,7 +233,7 @@ void Session::show(std::string_view text, const json::value& document) {
 
 void Session::show_rows(const std::vector<Column>& columns, const json::value& document,
                         std::string_view rows_field) {
-  show(shows_tables() ? to_table(columns, list_in(document, rows_field)) : "", document);
+  show(shows_tables() ? to_table(columns, rows_of(document, rows_field)) : "", document);
 }
 
 void Session::show_card(const std::vector<Column>& columns, const json::value& document) {
@@ -286,12 +242,12 @@ void Session::show_card(const std::vector<Column>& columns, const json::value& d
 
 Exit Session::show_rows(const std::vector<Column>& columns, const Answer& answer,
                         std::string_view rows_field) {
-  if (answer) show_rows(columns, answer.json(), rows_field);
+  if (answer) show_rows(columns, answer.document, rows_field);
   return answer.exit;
 }
 
 Exit Session::show_card(const std::vector<Column>& columns, const Answer& answer) {
-  if (answer) show_card(columns, answer.json());
+  if (answer) show_card(columns, answer.document);
   return answer.exit;
 }
 
@@ -314,7 +270,7 @@ void Session::report_outage(const Result<client::Response>& response) {
   show_progress("");
   if (response && client::problem_code(*response) == "fenced") {
     return complain("waiting until the keys are open: " +
-                    text_in(parse_json(response->body), "detail"));
+                    responses::from_text<responses::Problem>(response->body).detail);
   }
   complain("the cluster is unavailable: " + describe_failure(response) + "; waiting for it");
 }
@@ -364,10 +320,6 @@ std::string describe_failure(const Result<client::Response>& response) {
 bool is_stream(const Result<client::Response>& response) {
   return response && response->status / 100 == 2 &&
          !response->field("Content-Type").starts_with("text/html");
-}
-
-bool is_outage(int http_status) {
-  return http_status >= 500 || http_status == 429 || http_status == 421;
 }
 
 Exit exit_of(int http_status) {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "cli/documents.h"
 #include "cli/output.h"
 #include "client/access.h"
+#include "client/api/call.h"
 #include "client/problem.h"
 #include "multiraft/client.h"
 
@@ -37,18 +39,18 @@ struct Answer {
   Exit exit = Exit::kOk;
   client::Response response;
   bool is_other_cluster = false;  ///< All endpoints lead to one, so that waiting will not help.
+  json::value document{};         ///< The whole body of a typed response, also with unknown fields.
 
   explicit operator bool() const { return exit == Exit::kOk; }
-  /// Parses the body as JSON; null if there is none.
-  boost::json::value json() const { return parse_json(response.body); }
 };
 
-/// One page of a list, or the exit status after a failed request.
-struct Page {
-  Exit exit = Exit::kOk;
-  json::array items{};
-  std::string next{};  ///< "&page_token=...", which asks for the next page. Empty on the last one.
-  bool has_snapshot_expired = false;
+/// The same with the struct of the response, which is empty after a failure.
+template <class Response>
+struct TypedAnswer : Answer {
+  Response value{};
+
+  const Response& operator*() const { return value; }
+  const Response* operator->() const { return &value; }
 };
 
 /// Data is written to stdout, everything else to stderr.
@@ -84,33 +86,52 @@ class Session {
   void spread_load();
 
   /// Sends the request. Explains an error on stderr and returns its exit status.
-  Answer call(client::Request request);
+  template <class Response>
+  TypedAnswer<Response> call(client_api::Call<Response> call) {
+    if (call.request.method == "GET") return read(std::move(call));
+    return typed<Response>(judge_write(send_write(std::move(call.request))), call.shape,
+                           Exit::kUnknown);
+  }
+  /// The same for a request that changes nothing. It never ends with Exit::kUnknown.
+  template <class Response>
+  TypedAnswer<Response> read(client_api::Call<Response> call) {
+    return typed<Response>(judge(client_->call(std::move(call.request))), call.shape,
+                           Exit::kFailure);
+  }
+  /// Calls `visit` with the answer for each page of a list, until a request fails.
+  template <class Page>
+  Exit for_each_page(const client_api::Call<Page>& first, const auto& visit) {
+    for (std::string token;;) {
+      const auto page = read(client_api::Call<Page>(first).with_parameter("page_token", token));
+      if (!page) return page.exit;
+      visit(page);
+      const std::string before = std::exchange(token, page->next_page_token.value_or(""));
+      if (token.empty() || token == before) return Exit::kOk;
+    }
+  }
+  /// For optional data: asks once and does not complain.
+  template <class Response>
+  client_api::Reply<Response> peek(client_api::Call<Response> call) {
+    return client_api::send(*client_, std::move(call).once());
+  }
   /// The two halves of call() for a write, for a command that handles some errors itself.
   Result<client::Response> send_write(client::Request request);
   Answer judge_write(Result<client::Response> response) {
     return conclude(std::move(response), /*is_write=*/true);
   }
-  /// The same as call() for a request that changes nothing and returns a JSON object. It
-  /// never ends with Exit::kUnknown.
-  Answer read(client::Request request);
-  Answer get(std::string target) { return read(make_request("GET", std::move(target))); }
-  /// The same for an existing result of a read, with any body.
+  /// The same for an existing result of a read.
   Answer judge(Result<client::Response> response);
-  /// Gets the list in `field`. Without one it complains that the answer is not `what`.
-  Page get_page(std::string target, std::string_view field, std::string_view what);
-  /// For optional data: asks once and does not complain. Null without an answer.
-  json::value peek(std::string target);
   /// Those that the responses to this command have named, for conclude_withdrawal().
   UnconfirmedNodes take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
   /// After a failure: the next write first looks for an endpoint that answers.
   void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
-  /// The path before /kv, /txn and /watch: "/v1/groups/7", or "/v1" if there is no --group.
-  std::string keyspace() const;
+  /// The number that --group names. Empty for the sharded keyspace.
+  const std::string& group() const { return options_.group; }
   /// For commands that make no sense for the sharded keyspace. Complains if there is no --group.
   bool require_group();
-  /// "wait=10000ms": makes the server answer before this program gives up.
-  std::string wait_parameter() const;
+  /// "10000ms", for the parameter wait: makes the server answer before this program gives up.
+  std::string server_wait() const;
 
   /// Writes to stdout. A failure ends the process.
   void write(std::string_view text) { write_or_exit(text, stdout); }
@@ -148,7 +169,15 @@ class Session {
   bool is_confirmed(const Arguments& arguments, std::string_view plan);
 
  private:
-  Result<client::Response> send(client::Request request);
+  template <class Response>
+  TypedAnswer<Response> typed(Answer answer, const client_api::Shape& shape, Exit if_malformed) {
+    // The body of a response without fields may be a large value.
+    if (!std::is_same_v<Response, client_api::NoFields> || !shape.what.empty())
+      parse(answer, shape, if_malformed);
+    auto value = responses::from_json<Response>(answer.document);
+    return {std::move(answer), std::move(value)};
+  }
+  void parse(Answer& answer, const client_api::Shape& shape, Exit if_malformed);
   Answer conclude(Result<client::Response> response, bool is_write);
   Exit explain(const client::Response& response, bool is_write);
 
@@ -166,8 +195,6 @@ std::string describe_failure(const Result<client::Response>& response);
 using client::is_revoked_certificate;
 /// True for a successful response to a watch, unless it is a proxy's page.
 bool is_stream(const Result<client::Response>& response);
-/// True if a node or a proxy cannot serve now, but may later.
-bool is_outage(int http_status);
 /// The exit status for an HTTP status.
 Exit exit_of(int http_status);
 /// Prints an error of src/backup, and returns its exit status.

@@ -7,48 +7,35 @@
 #include <utility>
 
 #include "backup/set_aside.h"
-#include "base/base64.h"
 #include "cli/session.h"
+#include "client/api/cluster.h"
+#include "client/api/recovery.h"
 
 namespace multiraft::cli {
 namespace {
 
-/// The request is forwarded, because this machine may be unable to reach that node.
-std::string copies_target(const std::string& node, const std::string& copy = {}) {
-  return "/v1/nodes/" + client::percent_encode(node) + "/set-aside" +
-         (copy.empty() ? "" : "/" + client::percent_encode(copy)) + "?forward=1";
-}
-
-Page get_all_pages(Session& session, const std::string& target, std::string_view field) {
-  Page all;
-  do {
-    Page page = session.get_page(target + all.next, field, "a list of " + std::string(field));
-    if (page.exit != Exit::kOk) return page;
-    all.items.insert(all.items.end(), page.items.begin(), page.items.end());
-    all.next = page.next;
-  } while (!all.next.empty());
-  return all;
-}
-
 Exit run_list_copies(Session& session, const Arguments&) {
-  const Page nodes = get_all_pages(session, "/v1/nodes?limit=1000", "nodes");
-  if (nodes.exit != Exit::kOk) return nodes.exit;
+  const auto nodes = session.call(client_api::list_nodes());
+  if (!nodes) return nodes.exit;
   Exit exit = Exit::kOk;
   json::array rows;
-  for (const json::value& node : nodes.items) {
-    const std::string id = json::serialize(node.at("id"));
-    Page copies{Exit::kUnavailable};
-    if (text_in(node, "state") != "dead")
-      copies = get_all_pages(session, copies_target(id), "copies");
-    if (copies.exit == Exit::kNotAllowed) return copies.exit;
-    if (copies.exit != Exit::kOk) {
-      exit = session.fail(copies.exit,
-                          "node " + id + " has not listed its copies; retry when it is up");
-    }
-    for (json::value& copy : copies.items) {
-      if (const std::string error = text_in(copy, "error"); !error.empty()) session.complain(error);
-      copy.as_object()["node"] = node.at("id");
-      rows.push_back(std::move(copy));
+  for (const responses::Node& node : nodes->nodes) {
+    const std::string id = std::to_string(node.id);
+    const auto add_rows = [&](const TypedAnswer<responses::SetAsideCopies>& page) {
+      for (const responses::SetAsideCopy& copy : page->copies) {
+        if (copy.error) session.complain(*copy.error);
+      }
+      for (json::value& row : rows_of(page.document, "copies")) {
+        row.as_object()["node"] = node.id;
+        rows.push_back(std::move(row));
+      }
+    };
+    const Exit listed = node.state == "dead"
+                            ? Exit::kUnavailable
+                            : session.for_each_page(client_api::list_copies(id), add_rows);
+    if (listed == Exit::kNotAllowed) return listed;
+    if (listed != Exit::kOk) {
+      exit = session.fail(listed, "node " + id + " has not listed its copies; retry when it is up");
     }
   }
   const std::vector<Column> columns = {
@@ -65,27 +52,19 @@ Exit download_copy(Session& session, const Arguments& arguments, const Download&
   const std::string& node = arguments.text("NODE");
   if (arguments.text("COPY").empty()) return session.refuse_usage("COPY is empty");
   // This reports an unknown node or a missing role with the usual exit status.
-  if (const Answer first = session.get(copies_target(node) + "&limit=1"); !first) return first.exit;
-  const Status status = download(copies_target(node, arguments.text("COPY")));
+  const Answer first = session.call(client_api::list_copies(node).with_parameter("limit", "1"));
+  if (!first) return first.exit;
+  const Status status =
+      download(client_api::download_copy(node, arguments.text("COPY")).request.target);
   return status ? Exit::kOk : explain_backup_error(session, status);
-}
-
-void add_text_or_base64(json::object& row, const std::string& name, std::string_view bytes) {
-  const json::value text(json::string_view(bytes.data(), bytes.size()));
-  // The parser accepts only UTF-8.
-  if (parse_json(json::serialize(text)).is_string()) {
-    row[name] = text;
-  } else {
-    row[name + "_base64"] = encode_base64(bytes);
-  }
 }
 
 Exit run_read_copy(Session& session, const Arguments& arguments) {
   const auto print = [&](std::string_view key, const kv::StoredValue& stored) {
     if (!key.starts_with(arguments.text("prefix"))) return;
     json::object row;
-    add_text_or_base64(row, "key", key);
-    add_text_or_base64(row, "value", stored.value);
+    put_bytes(row, "key", key);
+    put_bytes(row, "value", stored.value);
     if (stored.expires_at) {
       const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(stored.expires_at.value));
       row["expires_at"] = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone());
@@ -113,10 +92,11 @@ Exit run_delete_copies(Session& session, const Arguments& arguments) {
   std::vector<std::string> ids = {arguments.text("COPY")};
   if (ids.front().empty()) return session.refuse_usage("COPY is empty");
   if (ids.front() == "all") {
-    const Page copies = get_all_pages(session, copies_target(node), "copies");
-    if (copies.exit != Exit::kOk || copies.items.empty()) return copies.exit;
     ids.clear();
-    for (const json::value& copy : copies.items) ids.push_back(text_in(copy, "id"));
+    const Exit listed = session.for_each_page(client_api::list_copies(node), [&](const auto& page) {
+      for (const responses::SetAsideCopy& copy : page->copies) ids.push_back(copy.id);
+    });
+    if (listed != Exit::kOk || ids.empty()) return listed;
   }
   const std::string what =
       ids.size() == 1 ? "the copy " + ids.front() : std::to_string(ids.size()) + " copies";
@@ -125,7 +105,7 @@ Exit run_delete_copies(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   for (const std::string& id : ids) {
-    const Answer deleted = session.call(make_request("DELETE", copies_target(node, id)));
+    const Answer deleted = session.call(client_api::delete_copy(node, id));
     if (!deleted) return deleted.exit;
   }
   return Exit::kOk;

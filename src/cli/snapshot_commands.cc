@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "cli/snapshot_use.h"
-#include "responses/history.h"
-#include "responses/reader.h"
+#include "client/api/history.h"
 
 namespace multiraft::cli {
 namespace {
@@ -46,20 +45,11 @@ Exit run_snapshot_create(Session& session, const Arguments& arguments) {
 /// Reads all pages. The items stay JSON, so that the output includes the fields of newer nodes.
 Exit read_snapshot_list(Session& session, json::array& snapshots, bool& is_complete) {
   is_complete = true;
-  for (std::string token;;) {
-    const Answer answer = session.get("/v1/snapshots?page_token=" + client::percent_encode(token));
-    if (!answer) return answer.exit;
-    json::value page = answer.json();
-    const auto listed = responses::from_json<responses::KeyspaceSnapshots>(page);
-    json::array* const items = find_list(page, "snapshots");
-    if (items == nullptr) {
-      return session.fail(Exit::kFailure, "the response is not a list of snapshots");
-    }
-    for (json::value& item : *items) snapshots.push_back(std::move(item));
-    is_complete = is_complete && listed.complete;
-    const std::string before = std::exchange(token, listed.next_page_token.value_or(""));
-    if (token.empty() || token == before) return Exit::kOk;
-  }
+  return session.for_each_page(client_api::list_snapshots(), [&](const auto& page) {
+    for (json::value& row : rows_of(page.document, "snapshots"))
+      snapshots.push_back(std::move(row));
+    is_complete = is_complete && page->complete;
+  });
 }
 
 Exit run_snapshot_list(Session& session, const Arguments& /*arguments*/) {

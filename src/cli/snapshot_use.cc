@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "responses/history.h"
 
 namespace multiraft::cli {
 
@@ -16,14 +17,21 @@ Result<KeySpan> span_in(const Arguments& arguments) {
   return KeySpan{arguments.text("start"), arguments.text("end")};
 }
 
+TypedAnswer<responses::KeyPage> read_key_page(Session& session,
+                                              client_api::Call<responses::KeyPage> scan) {
+  auto page = session.call(std::move(scan));
+  if (page && !page->items)
+    page.exit = session.fail(Exit::kFailure, "the response is not a page of keys");
+  return page;
+}
+
 bool explain_wildcard(Session& session, const std::string& prefix) {
   if (!prefix.ends_with('*')) return false;
-  const json::value page =
-      session.peek(session.keyspace() + "/kv?limit=1&keys_only=true&prefix_base64=" +
-                   encode_base64(prefix, Base64::kUrl));
-  const json::array* const items = find_list(page, "items");
-  if (items == nullptr || !items->empty() || find_field(page, "next_page_token") != nullptr)
-    return false;
+  const auto page = session.peek(client_api::scan_keys(session.group())
+                                     .with_parameter("limit", "1")
+                                     .with_parameter("keys_only", "true")
+                                     .with_key("prefix", prefix));
+  if (!page->items || !page->items->empty() || page->next_page_token) return false;
   session.complain("no key begins with \"" + printable(prefix) +
                    "\": the * is part of the prefix, and is no wildcard. For all keys that begin "
                    "with the text before it, leave it out");
@@ -32,9 +40,10 @@ bool explain_wildcard(Session& session, const std::string& prefix) {
 
 json::value with_keys_text(json::value item) {
   if (!item.is_object()) return item;
-  const std::string prefix = bytes_in(item, "prefix");
-  const std::string start = bytes_in(item, "start");
-  const std::string end = bytes_in(item, "end");
+  const auto span = responses::from_json<responses::SpanFields>(item);
+  const std::string prefix = span.prefix.value_or("");
+  const std::string start = span.start.value_or("");
+  const std::string end = span.end.value_or("");
   std::string keys = prefix + "*";
   if (prefix.empty() && !(start + end).empty()) keys = "[" + start + ", " + end + ")";
   item.as_object()["keys"] = keys;
@@ -61,15 +70,16 @@ backup::SnapshotOptions snapshot_options(const Session& session, bool is_backup)
           .is_backup = is_backup};
 }
 
-Exit explain_failure(Session& session, backup::Failure failure) {
+Exit explain_failure(Session& session, client_api::Failure failure) {
   session.show_progress("");
   const StatusCode code = failure.status().code();
   const bool is_from_client = code == StatusCode::kUnavailable || code == StatusCode::kWrongNode ||
-                              code == StatusCode::kUnknownOutcome;
+                              code == StatusCode::kUnknownOutcome ||
+                              code == StatusCode::kUnsupported;
   if (!failure && !is_from_client) return session.fail(Exit::kFailure, failure.status().message());
   const Answer answer = session.judge(std::move(failure));
   if (!answer) return answer.exit;
-  return session.fail(Exit::kFailure, backup::status_of(answer.response).message());
+  return session.fail(Exit::kFailure, client_api::status_of(answer.response).message());
 }
 
 CommandSnapshots::CommandSnapshots(Session& session, bool is_backup)

@@ -6,6 +6,7 @@
 #include "backup/snapshot_holder.h"
 #include "cli/exit_cleanup.h"
 #include "cli/session.h"
+#include "client/api/keys.h"
 
 namespace multiraft::cli {
 
@@ -16,6 +17,9 @@ inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
 
 /// From PREFIX, or --start and --end. kInvalidArgument if both are given.
 Result<KeySpan> span_in(const Arguments& arguments);
+/// Like Session::call(), but a successful answer always has its items.
+TypedAnswer<responses::KeyPage> read_key_page(Session& session,
+                                              client_api::Call<responses::KeyPage> scan);
 /// Complains, and returns true, if the prefix ends with a star and no key begins with it.
 bool explain_wildcard(Session& session, const std::string& prefix);
 /// True if the text is evidently the id of a snapshot (docs/formats/watch.md), and not a prefix.
@@ -26,7 +30,7 @@ json::value with_keys_text(json::value item);
 bool require_sharded_keyspace(Session& session, const std::string& what);
 backup::SnapshotOptions snapshot_options(const Session& session, bool is_backup = false);
 /// Prints the failure, and returns its exit status.
-Exit explain_failure(Session& session, backup::Failure failure);
+Exit explain_failure(Session& session, client_api::Failure failure);
 
 /// Holds the snapshots of a command, and also releases them if a signal or a closed pipe ends it.
 class CommandSnapshots {

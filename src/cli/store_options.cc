@@ -1,14 +1,16 @@
 #include "cli/store_options.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <array>
-#include <boost/json/serialize.hpp>
 #include <optional>
 #include <utility>
 
 #include "base/limits.h"
 #include "cli/input.h"
 #include "cli/session.h"
+#include "client/api/groups.h"
 
 namespace multiraft::cli {
 namespace {
@@ -32,12 +34,6 @@ Status check_history_unit(const Arguments& arguments) {
           "the store would keep old revisions for only " + number +
               "s; if you mean hours, as etcd does, write --compact-after " + number +
               "h, and otherwise add --force"};
-}
-
-std::optional<uint64_t> store_number(const json::value& group, const std::string& name) {
-  const json::value* field = find_field(group, "etcd." + name);
-  if (field == nullptr || !field->is_int64()) return std::nullopt;
-  return static_cast<uint64_t>(field->get_int64());
 }
 
 }  // namespace
@@ -92,18 +88,18 @@ Result<json::object> read_store_options(const Arguments& arguments) {
 Exit check_quota_against_use(Session& session, const Arguments& arguments, std::string& etag) {
   const uint64_t quota = parse_number(arguments.text("quota-bytes")).value_or(0);
   if (quota == 0 || arguments.has("force")) return Exit::kOk;
-  const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
-  const Answer answer = session.get(target);
-  if (!answer) return answer.exit;
-  const json::value group = answer.json();
-  etag = text_in(group, "etag");
+  const std::string& id = arguments.text("GROUP");
+  const auto group = session.call(client_api::get_group(id));
+  if (!group) return group.exit;
+  etag = group->etag.value_or("");
   // A higher quota is never wrong. The server itself refuses a group that is not a store.
-  if (quota >= store_number(group, "quota_bytes").value_or(0)) return Exit::kOk;
+  if (!group->etcd || quota >= group->etcd->quota_bytes) return Exit::kOk;
   // Only members know the size, and one that lags behind reports an old one.
-  std::optional<uint64_t> used = store_number(group, "used_bytes");
-  for (const json::value& member : member_ids(group)) {
-    const json::value view = session.peek(target + "?node=" + json::serialize(member));
-    used = std::max(used, store_number(view, "used_bytes"));
+  std::optional<uint64_t> used = group->etcd->used_bytes;
+  for (const responses::Member& member : group->members) {
+    const auto view =
+        session.peek(client_api::get_group(id).with_parameter("node", std::to_string(member.id)));
+    if (view->etcd) used = std::max(used, view->etcd->used_bytes);
   }
   if (!used) {
     return session.fail(Exit::kUnavailable,
@@ -119,19 +115,13 @@ Exit check_quota_against_use(Session& session, const Arguments& arguments, std::
 }
 
 Exit show_endpoints(Session& session, const std::string& group) {
-  const Answer answer = session.get("/v1/groups/" + client::percent_encode(group));
+  const auto answer = session.call(client_api::get_group(group));
   if (!answer || !session.shows_tables()) return session.show_card({}, answer);
-  const json::value document = answer.json();
-  const json::array& endpoints = list_in(document, "etcd.endpoints");
-  if (endpoints.empty()) {
+  if (!answer->etcd || answer->etcd->endpoints.empty()) {
     session.complain("the store has no endpoints yet: start its members with -etcd HOST");
     return Exit::kOk;
   }
-  std::string line;
-  for (const json::value& url : endpoints) {
-    if (url.is_string()) line.append(line.empty() ? "" : ",").append(url.as_string().c_str());
-  }
-  session.write(printable(line) + "\n");
+  session.write(printable(absl::StrJoin(answer->etcd->endpoints, ",")) + "\n");
   return Exit::kOk;
 }
 

@@ -1,23 +1,44 @@
 // unsafe: what is left to do when a majority is lost for good.
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
-#include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "backup/agent/times.h"
 #include "backup/cluster_clock.h"
 #include "base/typed_text.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
+#include "cli/snapshot_use.h"
+#include "client/api/recovery.h"
 #include "client/problem.h"
+#include "responses/writer.h"
 
 namespace multiraft::cli {
 namespace {
 
-std::optional<json::array> parse_nodes(std::string_view text) {
-  json::array nodes;
+using responses::RecoveryResult;
+using Ids = std::vector<uint64_t>;
+using Spans = std::vector<responses::SpanBounds>;
+
+// Messages quote these lists as JSON.
+std::string nodes_text(const Ids& nodes) { return "[" + absl::StrJoin(nodes, ",") + "]"; }
+std::string groups_text(const Ids& groups) {
+  return "[\"" + absl::StrJoin(groups, "\",\"") + "\"]";
+}
+std::string spans_text(const Spans& spans) {
+  const auto append = [](std::string* out, const auto& span) {
+    *out += responses::json_text(span);
+  };
+  return "[" + absl::StrJoin(spans, ",", append) + "]";
+}
+
+std::optional<Ids> parse_nodes(std::string_view text) {
+  Ids nodes;
   for (const std::string_view item : typed_list(text)) {
     if (item.empty()) continue;
     const auto id = parse_number(item);
@@ -32,24 +53,19 @@ constexpr int kRecoveryRequestsMax = 60;
 /// The command fails after this many requests in which no further group has begun to serve.
 constexpr int kStalledRequestsMax = 6;
 
-client::Request recovery_request(const json::array& lost, bool dry_run, bool removes,
-                                 bool resumes = false) {
-  json::object body{{"lost", lost}, {"dry_run", dry_run}};
+client_api::Call<RecoveryResult> recovery_call(const Ids& lost, bool dry_run, bool removes,
+                                               bool resumes = false) {
+  json::object body{{"lost", json::array(lost.begin(), lost.end())}, {"dry_run", dry_run}};
   if (removes) body["remove_lost"] = true;
   if (resumes) body["resume"] = true;
-  return make_request("POST", "/v1/unsafe/recover?wait=10s", body);
+  return client_api::recover(body);
 }
 
-bool is_incomplete(const json::value& answer) {
-  const json::value* complete = find_field(answer, "complete");
-  return complete != nullptr && *complete == false;
-}
-
-void warn_if_provisional(Session& session, const json::value& plan) {
-  for (const json::value& group : list_in(plan, "groups")) {
-    if (find_field(group, "provisional") == nullptr) continue;
+void warn_if_provisional(Session& session, const RecoveryResult& plan) {
+  for (const responses::RecoveredGroup& group : plan.groups) {
+    if (!group.provisional) continue;
     session.complain(
-        "the plan for group " + json::serialize(group.at("id")) +
+        "the plan for group \"" + std::to_string(group.id) + "\"" +
         " can still change, because a replica with some of its keys is installing a snapshot. "
         "The recovery waits for that. If it succeeds, that replica drops the keys that a split "
         "has moved. If it fails, an older copy is left, or none. Repeat the dry run in a moment. "
@@ -59,122 +75,140 @@ void warn_if_provisional(Session& session, const json::value& plan) {
 }
 
 /// Says what the table of the recovered groups does not. `began_ms` is a time before the recovery.
-void explain_losses(Session& session, const json::value& answer, bool removes, uint64_t began_ms) {
+void explain_losses(Session& session, const RecoveryResult& result, bool removes,
+                    uint64_t began_ms) {
   // An agent soon saves the state that the recovery has left.
   const std::string at = ". For a continuous backup, add --at " + agent::time_text(began_ms) +
                          ", or the point before it if that time is in a gap";
-  const json::value* survivor = find_field(answer, "registry_survivor");
-  if (survivor != nullptr) {
-    session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
+  if (result.registry_survivor) {
+    session.complain("the registry continues from the copy of node " +
+                     std::to_string(*result.registry_survivor));
   }
-  if (const json::array& gone = list_in(answer, "gone"); !gone.empty()) {
-    session.complain("no copy is left of the groups " + json::serialize(gone) +
+  if (!result.gone.empty()) {
+    session.complain("no copy is left of the groups " + groups_text(result.gone) +
                      (removes ? ". Explicit groups among them are deleted"
                               : ". Delete the explicit groups among them") +
                      "; backup restore DIR --only GROUP restores one of them" + at);
   }
-  if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
+  if (!result.emptied.empty()) {
     session.complain(
-        "these keys start empty: " + json::serialize(emptied) +
+        "these keys start empty: " + spans_text(result.emptied) +
         ". From cluster version 7, they stay closed until you restore them, or run fence lift lost "
         "--accept-loss. backup restore DIR --start KEY --end KEY restores them" +
         at + ". After the recovery, set-aside list shows whether a node has kept an older copy");
   }
-  if (const json::array& inherited = list_in(answer, "inherited"); !inherited.empty()) {
+  if (result.inherited) {
     session.complain(
         "these keys return to the range that had them before a split, and are only as new as its "
         "copy: " +
-        json::serialize(inherited));
+        spans_text(*result.inherited));
   }
-  if (const json::array& refilled = list_in(answer, "refilled"); !refilled.empty()) {
+  if (result.refilled) {
     session.complain(
         "these keys continue from an older copy, which a survivor had from before a split: " +
-        json::serialize(refilled));
+        spans_text(*result.refilled));
   }
-  if (const json::array& removed = list_in(answer, "removed"); !removed.empty()) {
-    session.complain("the nodes " + json::serialize(removed) +
+  if (!result.removed.empty()) {
+    session.complain("the nodes " + nodes_text(result.removed) +
                      " leave the cluster; to join again, they need empty state directories");
   }
 }
 
-/// Adds the response to a further request to `total`.
-void add_progress(const json::value& more, json::object& total) {
-  for (const char* name : {"groups", "gone", "emptied", "refilled", "inherited"}) {
-    for (const json::value& item : list_in(more, name)) {
-      json::array& items =
-          total[name].is_array() ? total[name].as_array() : total[name].emplace_array();
-      if (std::find(items.begin(), items.end(), item) == items.end()) items.push_back(item);
-    }
+template <class Item>
+void add_missing(const std::vector<Item>& more, std::vector<Item>& total) {
+  for (const Item& item : more) {
+    if (std::ranges::find(total, item) == total.end()) total.push_back(item);
   }
-  total["complete"] = !is_incomplete(more);
-  const json::array* unavailable = find_list(more, "unavailable");
-  if (unavailable == nullptr) return;
-  total["unavailable"] = *unavailable;
-  for (json::value& group : total["groups"].as_array()) {
-    const bool serves = std::count(unavailable->begin(), unavailable->end(), group.at("id")) == 0;
-    group.as_object()["has_leader"] = serves;
+}
+
+void add_missing(const std::optional<Spans>& more, std::optional<Spans>& total) {
+  if (more) add_missing(*more, total ? *total : total.emplace());
+}
+
+/// Adds the response to a further request to `total`.
+void add_progress(const RecoveryResult& more, RecoveryResult& total) {
+  add_missing(more.groups, total.groups);
+  add_missing(more.gone, total.gone);
+  add_missing(more.emptied, total.emptied);
+  add_missing(more.refilled, total.refilled);
+  add_missing(more.inherited, total.inherited);
+  total.complete = more.complete;
+  total.unavailable = more.unavailable.value_or(Ids());
+  for (responses::RecoveredGroup& group : total.groups) {
+    group.has_leader = std::ranges::count(*total.unavailable, group.id) == 0;
   }
 }
 
 /// Repeats the request until the recovery has ended, and adds what each one has done to `total`.
-Exit complete_recovery(Session& session, json::array lost, bool removes, json::value& total) {
+Exit complete_recovery(Session& session, Ids lost, bool removes, RecoveryResult& total) {
   // Nodes that have left the cluster count as lost without being named.
-  if (!list_in(total, "removed").empty()) lost.clear();
-  // Older nodes do not verify that groups serve, and would refuse the field "resume".
-  const bool resumes = find_list(total, "unavailable") != nullptr;
+  if (!total.removed.empty()) lost.clear();
   size_t fewest = SIZE_MAX;
-  for (int requests = 1, stalled = 0; is_incomplete(total); ++requests) {
-    const json::array& unavailable = list_in(total, "unavailable");
+  for (int requests = 1, stalled = 0; !total.complete; ++requests) {
+    const Ids unavailable = total.unavailable.value_or(Ids());
     stalled = unavailable.empty() || unavailable.size() < fewest ? 0 : stalled + 1;
     fewest = std::min(fewest, unavailable.size());
     if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
       if (!unavailable.empty())
-        session.complain("these groups are unavailable: " + json::serialize(unavailable));
-      const std::string list = json::serialize(lost);
-      const std::string flag = lost.empty() ? "" : " --lost " + list.substr(1, list.size() - 2);
+        session.complain("these groups are unavailable: " + groups_text(unavailable));
+      const std::string flag = lost.empty() ? "" : " --lost " + absl::StrJoin(lost, ",");
       return session.fail(Exit::kUnavailable,
                           "the recovery has not ended yet: check health and the warnings of "
                           "unsafe recover --dry-run" +
                               flag + ", and run the command again");
     }
-    Result<client::Response> response =
-        session.client().call(recovery_request(lost, false, removes, resumes));
-    json::object& sum = total.as_object();
-    if (response && client::problem_code(*response) == "quorum_holds") {
-      sum["complete"] = true;
-      break;
+    const auto more =
+        client_api::send(session.client(), recovery_call(lost, false, removes, /*resumes=*/true));
+    if (more) {
+      add_progress(*more, total);
+    } else if (client_api::has_code(*more.failure(), "quorum_holds")) {
+      total.complete = true;
+    } else {
+      return explain_failure(session, *more.failure());
     }
-    const Answer answer = session.judge(std::move(response));
-    if (!answer) return answer.exit;
-    const json::value more = answer.json();
-    if (!more.is_object()) return Exit::kFailure;
-    add_progress(more, sum);
   }
   return Exit::kOk;
 }
 
+/// Writes `changes` over `document`, which keeps the fields that our structs do not know.
+void overlay(const json::value& changes, json::value& document) {
+  if (changes.is_object() && document.is_object()) {
+    for (const auto& field : changes.get_object())
+      overlay(field.value(), document.get_object()[field.key()]);
+  } else if (changes.is_array() && document.is_array()) {
+    document.get_array().resize(changes.get_array().size());
+    for (size_t i = 0; i < changes.get_array().size(); ++i)
+      overlay(changes.get_array()[i], document.get_array()[i]);
+  } else {
+    document = changes;
+  }
+}
+
 /// What the user agrees to in a plan. Terms and indexes advance while the question is open.
-json::array essence_of(const json::value& plan) {
-  json::array essence;
-  for (const json::value& group : list_in(plan, "groups")) {
-    for (const char* name : {"id", "survivor", "keys", "nodes"}) {
-      if (const json::value* field = find_field(group, name)) essence.push_back(*field);
-    }
+std::string essence_of(const RecoveryResult& plan) {
+  RecoveryResult essence{.gone = plan.gone,
+                         .refilled = plan.refilled,
+                         .inherited = plan.inherited,
+                         .emptied = plan.emptied};
+  for (const responses::RecoveredGroup& group : plan.groups) {
+    essence.groups.push_back({.id = group.id, .survivor = group.survivor});
   }
-  for (const char* name :
-       {"gone", "emptied", "refilled", "inherited", "silent", "holes", "overlaps"}) {
-    essence.push_back(list_in(plan, name));
-  }
-  return essence;
+  return responses::json_text(essence);
+}
+
+std::string essence_of(responses::RebuildResult plan) {
+  for (responses::FoundGroup& group : plan.groups) group.version.reset();
+  return responses::json_text(plan);
 }
 
 /// The cluster makes its plan again when it acts, and a question can stay open for a long time.
+template <class Plan>
 Exit confirm_plan(Session& session, const Arguments& arguments, const std::string& consequences,
-                  const Answer& planned, client::Request dry_run) {
+                  const Plan& planned, client_api::Call<Plan> dry_run) {
   if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
   if (arguments.has("yes")) return Exit::kOk;
-  const Answer again = session.read(std::move(dry_run));
-  if (!again || essence_of(again.json()) == essence_of(planned.json())) return again.exit;
+  const auto again = session.read(std::move(dry_run));
+  if (!again || essence_of(*again) == essence_of(planned)) return again.exit;
   return session.fail(Exit::kPrecondition,
                       "nothing was changed, because the cluster has changed since this plan was "
                       "made. Run the command again to see the new plan");
@@ -184,19 +218,27 @@ const std::vector<Column> kRecoveredColumns = {{"GROUP", "id"},       {"FROM NOD
                                                {"TERM", "last_term"}, {"INDEX", "last_index"},
                                                {"LOST", "lost"},      {"LEADER", "has_leader"}};
 
+/// `document` is the response that `result` was first read from.
+void show_recovery(Session& session, const RecoveryResult& result, json::value document) {
+  overlay(parse_json(responses::json_text(result)), document);
+  if (!result.refilled) document.as_object().erase("refilled");
+  if (!result.inherited) document.as_object().erase("inherited");
+  session.show_rows(kRecoveredColumns, document, "groups");
+}
+
 Exit run_recover(Session& session, const Arguments& arguments) {
   const auto lost = parse_nodes(arguments.text("lost"));
   if (!lost || (lost->empty() && arguments.has("lost"))) {
     return session.refuse_usage("as in: unsafe recover --lost 2,3");
   }
-  // The plan is asked for without remove_lost, which older nodes would refuse.
-  const Answer planned = session.read(recovery_request(*lost, true, false));
+  const auto planned = session.read(recovery_call(*lost, true, false));
   if (!planned) return planned.exit;
-  json::value plan = planned.json();
-  const bool removes = !arguments.has("keep-nodes") && plan.as_object().contains("removed");
-  if (removes) plan.as_object()["removed"] = *lost;
+  RecoveryResult plan = *planned;
+  const bool removes = !arguments.has("keep-nodes");
+  if (removes) plan.removed = *lost;
   if (!removes && !lost->empty()) {
-    for (const char* name : {"emptied", "refilled", "inherited"}) plan.as_object().erase(name);
+    plan.emptied.clear();
+    plan.refilled = plan.inherited = std::nullopt;
   }
   warn_if_provisional(session, plan);
   backup::ClusterClock clock(session.environment().clock());
@@ -204,60 +246,59 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   const uint64_t began_ms = clock.now_ms();
   if (arguments.has("dry-run") || !arguments.has("yes")) {
     explain_losses(session, plan, removes, began_ms);
-    session.show_rows(kRecoveredColumns, plan, "groups");
+    show_recovery(session, plan, planned.document);
   }
   if (arguments.has("dry-run")) return Exit::kOk;
   const std::string consequences =
-      std::to_string(list_in(plan, "groups").size()) +
+      std::to_string(plan.groups.size()) +
       " groups continue with the copies that are left. Writes that only the lost nodes had are "
       "missing from then on, including acknowledged writes. Never start these nodes again while "
       "the others cannot be reached.";
   const Exit confirmed =
-      confirm_plan(session, arguments, consequences, planned, recovery_request(*lost, true, false));
+      confirm_plan(session, arguments, consequences, *planned, recovery_call(*lost, true, false));
   if (confirmed != Exit::kOk) return confirmed;
-  const Answer recovered = session.call(recovery_request(*lost, false, removes));
+  const auto recovered = session.call(recovery_call(*lost, false, removes));
   if (!recovered) return recovered.exit;
-  json::value total = recovered.json();
-  if (!total.is_object()) return Exit::kFailure;
+  RecoveryResult total = *recovered;
   const Exit exit = complete_recovery(session, *lost, removes, total);
   explain_losses(session, total, removes, began_ms);
-  warn_of_rights_after_recovery(session, list_in(total, "removed"));
-  if (removes && !lost->empty() && list_in(total, "removed").empty()) {
+  warn_of_rights_after_recovery(session, total.removed);
+  if (removes && !lost->empty() && total.removed.empty()) {
     session.complain(
         "the cluster's version is too old to give up nodes and ranges: take the lost nodes out "
         "with node remove NODE --no-wait");
   }
-  session.show_rows(kRecoveredColumns, total, "groups");
+  show_recovery(session, total, recovered.document);
   return exit;
-}
-
-client::Request rebuild_request(bool dry_run) {
-  return make_request("POST", "/v1/unsafe/rebuild-registry", json::object{{"dry_run", dry_run}});
 }
 
 Exit run_rebuild(Session& session, const Arguments& arguments) {
   const std::vector<Column> columns = {
       {"GROUP", "id"}, {"VERSION", "version"}, {"KEYS", "keys"}, {"NODES", "nodes"}};
-  const Answer planned = session.read(rebuild_request(true));
+  const auto planned = session.read(client_api::rebuild_registry(true));
   if (!planned) return planned.exit;
-  const json::value plan = planned.json();
-  const auto warn = [&](const char* field, const char* what) {
-    const json::array& list = plan.at(field).as_array();
-    if (!list.empty()) session.complain(what + (": " + json::serialize(list)));
-  };
-  warn("silent", "these nodes are unreachable, and may have newer information");
-  warn("holes", "no range is known that holds these keys");
-  warn("overlaps", "two ranges claim these keys, and the newer one gets them");
-  const size_t groups = plan.at("groups").as_array().size();
-  session.show_rows(columns, plan, "groups");
-  const bool fills = !list_in(plan, "holes").empty() && list_in(plan, "silent").empty();
+  if (!planned->silent.empty()) {
+    session.complain("these nodes are unreachable, and may have newer information: " +
+                     nodes_text(planned->silent));
+  }
+  if (!planned->holes.empty()) {
+    session.complain("no range is known that holds these keys: " + spans_text(planned->holes));
+  }
+  if (!planned->overlaps.empty()) {
+    session.complain("two ranges claim these keys, and the newer one gets them: " +
+                     spans_text(planned->overlaps));
+  }
+  const size_t groups = planned->groups.size();
+  session.show_rows(columns, planned.document, "groups");
+  const bool fills = !planned->holes.empty() && planned->silent.empty();
   if ((groups == 0 && !fills) || arguments.has("dry-run")) return Exit::kOk;
   const std::string consequences =
       std::to_string(groups) + " groups are entered in the registry as shown." +
       (fills ? " Keys of which no node has a copy start empty, behind a fence." : "");
   const Exit confirmed =
-      confirm_plan(session, arguments, consequences, planned, rebuild_request(true));
-  return confirmed == Exit::kOk ? session.call(rebuild_request(false)).exit : confirmed;
+      confirm_plan(session, arguments, consequences, *planned, client_api::rebuild_registry(true));
+  return confirmed == Exit::kOk ? session.call(client_api::rebuild_registry(false)).exit
+                                : confirmed;
 }
 
 }  // namespace

@@ -10,13 +10,10 @@
 #include "base/typed_text.h"
 #include "cli/conditions.h"
 #include "cli/session.h"
+#include "client/api/access.h"
 
 namespace multiraft::cli {
 namespace {
-
-std::string user_target(const Arguments& arguments) {
-  return "/v1/auth/users/" + client::percent_encode(arguments.text("USER"));
-}
 
 /// From ROLE[:GROUP[:PREFIX]]. The server checks role and group.
 Result<json::object> typed_grant(std::string_view text) {
@@ -41,84 +38,62 @@ Result<json::object> typed_grant(std::string_view text) {
   return grant;
 }
 
-/// The opposite of typed_grant().
-std::string grant_as_typed(const json::object& grant) {
-  std::string text;
-  for (const char* field : {"role", "group", "prefix", "prefix_base64"}) {
-    const json::value* value = grant.if_contains(field);
-    if (value == nullptr || !value->is_string()) continue;
-    std::string part(value->get_string().data(), value->get_string().size());
-    if (std::string_view(field) == "prefix_base64") part = decode_base64(part).value_or("");
-    text.append(text.empty() ? "" : ":").append(part);
-  }
-  return text;
-}
-
 /// For a table, replaces the grants of a user by the short form in which they are typed.
-void shorten_grants(const Session& session, json::value& user) {
-  const json::array* grants = find_list(user, "grants");
-  if (!session.shows_tables() || grants == nullptr) return;
+void shorten_grants(json::value& user) {
   std::string list;
-  for (const json::value& grant : *grants) {
-    if (grant.is_object()) list += (list.empty() ? "" : ",") + grant_as_typed(grant.get_object());
+  for (const responses::Grant& grant : responses::from_json<responses::User>(user).grants) {
+    list += (list.empty() ? "" : ",") + grant.role;
+    if (grant.group) list += ":" + *grant.group;
+    if (grant.prefix) list += ":" + *grant.prefix;
   }
-  user.at("grants") = list;
+  user.as_object()["grants"] = list;
 }
 
 Exit show_with_grants(Session& session, const Answer& answer, const std::vector<Column>& columns) {
   if (!answer) return answer.exit;
-  json::value user = answer.json();
-  shorten_grants(session, user);
+  json::value user = answer.document;
+  if (session.shows_tables()) shorten_grants(user);
   session.show_card(columns, user);
   return Exit::kOk;
 }
 
 Exit run_whoami(Session& session, const Arguments&) {
-  return show_with_grants(session, session.get("/v1/auth/whoami"),
+  return show_with_grants(session, session.call(client_api::get_identity()),
                           {{"user", "user"}, {"grants", "grants"}, {"security", "security"}});
 }
 
 Exit run_user_show(Session& session, const Arguments& arguments) {
   return show_with_grants(
-      session, session.get(user_target(arguments)),
+      session, session.call(client_api::get_user(arguments.text("USER"))),
       {{"user", "name"}, {"grants", "grants"}, {"tokens", "tokens"}, {"etag", "etag"}});
 }
 
 Exit run_user_list(Session& session, const Arguments&) {
-  const Answer answer = session.get("/v1/auth/users");
+  const Answer answer = session.call(client_api::list_users());
   if (!answer) return answer.exit;
-  json::value list = answer.json();
-  if (json::array* users = find_list(list, "users")) {
-    for (json::value& user : *users) shorten_grants(session, user);
-  }
-  session.show_rows({{"USER", "name"}, {"TOKENS", "tokens"}, {"GRANTS", "grants"}}, list, "users");
+  json::array users = rows_of(answer.document, "users");
+  for (json::value& user : users) shorten_grants(user);
+  session.show(to_table({{"USER", "name"}, {"TOKENS", "tokens"}, {"GRANTS", "grants"}}, users),
+               answer.document);
   return Exit::kOk;
 }
 
-std::string prefix_of_grant(const json::value& grant) {
-  return text_in(grant, "prefix") + decode_base64(text_in(grant, "prefix_base64")).value_or("");
-}
-
 /// True if `grant` evidently allows all that `other` does.
-bool covers_grant(const json::value& grant, const json::value& other) {
-  const std::string role = text_in(grant, "role");
-  const std::string other_role = text_in(other, "role");
-  if (role == "admin" || (role == "operator" && other_role == "monitor")) return true;
-  if (role != other_role && (role != "writer" || other_role != "reader")) return false;
-  const std::string group = text_in(grant, "group");
-  return (group == "*" || group == text_in(other, "group")) &&
-         prefix_of_grant(other).starts_with(prefix_of_grant(grant));
+bool covers_grant(const responses::Grant& grant, const responses::Grant& other) {
+  if (grant.role == "admin" || (grant.role == "operator" && other.role == "monitor")) return true;
+  if (grant.role != other.role && (grant.role != "writer" || other.role != "reader")) return false;
+  return (grant.group == "*" || grant.group == other.group) &&
+         other.prefix.value_or("").starts_with(grant.prefix.value_or(""));
 }
 
-/// True if `user`, the response to a request for a user, shows no access that `grants` lack.
-bool keeps_all_access(const client::Response& user, const json::array& grants) {
-  if (user.status != 200) return user.status == 404;
-  const json::value document = Answer{Exit::kOk, user}.json();
-  const json::array* former = find_list(document, "grants");
-  return former != nullptr && std::ranges::all_of(*former, [&](const json::value& old) {
-           return std::ranges::any_of(grants,
-                                      [&](const auto& each) { return covers_grant(each, old); });
-         });
+/// True if the user has no access that `grants` lack.
+bool keeps_all_access(const client_api::Reply<responses::User>& user, const json::array& grants) {
+  if (!user) return client_api::has_code(*user.failure(), "no_such_user");
+  return std::ranges::all_of(user->grants, [&](const responses::Grant& old) {
+    return std::ranges::any_of(grants, [&](const json::value& each) {
+      return covers_grant(responses::from_json<responses::Grant>(each), old);
+    });
+  });
 }
 
 Exit run_user_set(Session& session, const Arguments& arguments) {
@@ -128,20 +103,20 @@ Exit run_user_set(Session& session, const Arguments& arguments) {
     if (!grant) return session.refuse_usage(grant.status().message());
     grants.push_back(std::move(*grant));
   }
-  const std::string target = user_target(arguments);
+  const std::string& user = arguments.text("USER");
   // The node cannot decide this, because to it a retry of a withdrawal changes nothing.
-  auto former = session.client().call(make_request("GET", target));
-  if (!former || former->status == 503) return session.judge(std::move(former)).exit;
-  const bool withdraws_nothing = keeps_all_access(*former, grants);
+  const auto former = client_api::send(session.client(), client_api::get_user(user));
+  if (!former && client_api::is_temporary(*former.failure()))
+    return session.judge(*former.failure()).exit;
+  const bool withdraws_nothing = keeps_all_access(former, grants);
   const json::object body{{"grants", std::move(grants)}};
-  const Exit exit =
-      session.call(with_conditions(make_request("PUT", target, body), arguments)).exit;
+  const Exit exit = session.call(with_conditions(client_api::put_user(user, body), arguments)).exit;
   if (withdraws_nothing) session.take_unconfirmed();
   return exit;
 }
 
 Exit run_user_remove(Session& session, const Arguments& arguments) {
-  return session.call(with_conditions(make_request("DELETE", user_target(arguments)), arguments))
+  return session.call(with_conditions(client_api::delete_user(arguments.text("USER")), arguments))
       .exit;
 }
 
@@ -152,30 +127,26 @@ Exit run_token_create(Session& session, const Arguments& arguments) {
     if (!seconds) return session.refuse_usage("--ttl must be a number of seconds");
     body.emplace_object()["ttl"] = *seconds;
   }
-  const Answer answer =
-      session.call(make_request("POST", user_target(arguments) + "/tokens", body));
+  const auto answer = session.call(client_api::create_token(arguments.text("USER"), body));
   if (!answer) return answer.exit;
-  const json::value made = answer.json();
-  const json::value* token = find_field(made, "token");
-  if (token == nullptr || !token->is_string()) {
+  if (answer->token.empty()) {
     return session.fail(Exit::kFailure,
                         "the response has no token: is the endpoint a multiraft node?");
   }
-  session.show(printable(std::string_view(token->get_string())) + "\n", made);
+  session.show(printable(answer->token) + "\n", answer.document);
   return Exit::kOk;
 }
 
 Exit run_token_list(Session& session, const Arguments& arguments) {
   return session.show_rows({{"ID", "id"}, {"CREATED", "created_at"}, {"EXPIRES", "expires_at"}},
-                           session.get(user_target(arguments) + "/tokens"), "tokens");
+                           session.call(client_api::list_tokens(arguments.text("USER"))), "tokens");
 }
 
 Exit run_token_revoke(Session& session, const Arguments& arguments) {
   const std::string& id = arguments.text("ID");
   // A token that is given by mistake must not get into a URL.
   if (id.size() != 16) return session.refuse_usage("ID has 16 digits; `token list` shows them");
-  const std::string target = user_target(arguments) + "/tokens/" + client::percent_encode(id);
-  return session.call(make_request("DELETE", target)).exit;
+  return session.call(client_api::revoke_token(arguments.text("USER"), id)).exit;
 }
 
 }  // namespace

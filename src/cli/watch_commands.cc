@@ -1,6 +1,5 @@
 // The verbs top and events.
 
-#include <boost/json/serialize.hpp>
 #include <chrono>
 #include <cmath>
 #include <map>
@@ -11,7 +10,9 @@
 
 #include "cli/node_metrics.h"
 #include "cli/session.h"
+#include "client/api/cluster.h"
 #include "client/endpoint.h"
+#include "responses/writer.h"
 
 namespace multiraft::cli {
 namespace {
@@ -32,16 +33,16 @@ class Top {
 
   /// Fills `document` with the nodes and their rates since the previous call.
   Answer look(json::value& document) {
-    Answer answer = session_.get("/v1/nodes?limit=10000");
+    Answer answer = session_.call(client_api::list_nodes());
     if (!answer) return answer;
-    document = answer.json();
-    json::array* nodes = find_list(document, "nodes");
-    if (nodes == nullptr) return answer;
-    for (json::value& node : *nodes) {
-      if (!node.is_object()) continue;
-      add_traffic(node.as_object());
-      add_numbers(node.as_object(), answer.response.endpoint);
+    json::array rows = rows_of(answer.document, "nodes");
+    for (json::value& row : rows) {
+      const auto node = responses::from_json<responses::Node>(row);
+      add_traffic(node, row.as_object());
+      add_numbers(node, answer.response.endpoint, row.as_object());
     }
+    document = answer.document;
+    document.as_object()["nodes"] = std::move(rows);
     return answer;
   }
 
@@ -54,34 +55,33 @@ class Top {
   };
 
   /// These come through the endpoint, so they are there even if the node itself cannot be reached.
-  void add_traffic(json::object& node) {
-    const json::value traffic =
-        session_.peek("/v1/traffic?limit=1&node=" + json::serialize(node["id"]));
-    boost::system::error_code error;
-    for (const auto& [ours, theirs] : {std::pair{"requests_per_s", "/samples/0/requests_per_s"},
-                                       {"errors_per_s", "/samples/0/errors_per_s"},
-                                       {"request_p99_ms", "/samples/0/p99_ms"}}) {
-      const json::value* value = traffic.find_pointer(theirs, error);
-      if (value != nullptr && value->is_number()) node[ours] = *value;
-    }
+  void add_traffic(const responses::Node& node, json::object& row) {
+    const auto traffic = session_.peek(client_api::get_latest_traffic(std::to_string(node.id)));
+    if (traffic->samples.empty()) return;
+    const responses::TrafficSample& sample = traffic->samples.front();
+    // A whole number stays one in the output, as it is in the response.
+    const auto put = [&row](const char* name, double number) {
+      row[name] = parse_json(responses::real_text(responses::kShortReal, number));
+    };
+    put("requests_per_s", sample.requests_per_s);
+    put("errors_per_s", sample.errors_per_s);
+    if (sample.p99_ms.value) put("request_p99_ms", *sample.p99_ms.value);
   }
 
-  void add_numbers(json::object& node, const std::string& asked) {
-    std::string address = text_in(node, "api_address");
+  void add_numbers(const responses::Node& node, const std::string& asked, json::object& row) {
+    std::string address = node.api_address;
     // An address without a host is on the machine that answered.
     if (address.starts_with(':')) address = asked.substr(0, asked.rfind(':')) + address;
-    Seen& seen = seen_[json::serialize(node["id"])];
+    Seen& seen = seen_[node.id];
     if (seen.address != address) seen = {client_for(session_, address), address, {}, {}};
-    if (text_in(node, "state") == "dead" || !seen.client) return;
-    client::Request request = make_request("GET", "/metrics");
-    request.retry = false;
-    const auto response = seen.client->call(std::move(request));
+    if (node.state == "dead" || !seen.client) return;
+    const auto response = seen.client->call(client_api::get_metrics().once().request);
     if (!response || response->status != 200) return;
     const Clock::time_point now = Clock::now();
     const double seconds = std::chrono::duration<double>(now - seen.at).count();
     NodeMetrics metrics = NodeMetrics::parse(response->body);
     const auto put = [&](const char* name, std::optional<double> value, double scale) {
-      if (value && std::isfinite(*value)) node[name] = std::round(*value * scale * 10) / 10;
+      if (value && std::isfinite(*value)) row[name] = std::round(*value * scale * 10) / 10;
     };
     put("writes_per_s", metrics.rate(seen.metrics, "multiraft_writes_total", seconds), 1);
     put("reads_per_s", metrics.rate(seen.metrics, "multiraft_reads_total", seconds), 1);
@@ -91,14 +91,14 @@ class Top {
                          0.99),
         1'000);
     if (const auto bytes = metrics.value("process_resident_memory_bytes")) {
-      node["resident_bytes"] = static_cast<uint64_t>(*bytes);
+      row["resident_bytes"] = static_cast<uint64_t>(*bytes);
     }
     seen.metrics = std::move(metrics);
     seen.at = now;
   }
 
   Session& session_;
-  std::map<std::string, Seen> seen_;
+  std::map<uint64_t, Seen> seen_;
 };
 
 Exit run_top(Session& session, const Arguments& arguments) {
@@ -138,19 +138,23 @@ Exit run_top(Session& session, const Arguments& arguments) {
 
 // -- events
 
-void print_cluster_event(Session& session, const json::value& event) {
-  if (!session.shows_tables()) return session.show_item(event);
-  std::string line = text_in(event, "time") + "  " + text_in(event, "severity");
-  line.resize(std::max(line.size(), text_in(event, "time").size() + 10), ' ');
-  line += " " + printable(text_in(event, "text"));
-  const json::value* fields = find_field(event, "fields");
-  if (fields != nullptr && fields->is_object()) {
-    for (const auto& field : fields->as_object()) {
-      const json::string* text = field.value().if_string();
-      line += " " + std::string(field.key()) + "=" + (text != nullptr ? printable(*text) : "");
+/// Sets `last_id` to the id of the last event, if there is one.
+void print_cluster_events(Session& session, const json::value& document, std::string& last_id) {
+  for (const json::value& row : rows_of(document, "events")) {
+    const auto event = responses::from_json<responses::Event>(row);
+    last_id = std::to_string(event.id);
+    if (!session.shows_tables()) {
+      session.show_item(row);
+      continue;
     }
+    std::string line = event.time + "  " + event.severity;
+    line.resize(std::max(line.size(), event.time.size() + 10), ' ');
+    line += " " + printable(event.text);
+    for (const auto& [name, value] : event.labels.pairs)
+      line += " " + name + "=" + printable(value);
+    session.write(line + "\n");
   }
-  session.write(line + "\n");
+  session.flush();
 }
 
 /// Each node numbers its own events, so they must all come from the node that responded first. A
@@ -163,17 +167,14 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
   const std::unique_ptr<client::Client> client = client_for(session, first.endpoint);
   bool is_reported = false;
   for (int64_t misses = 0;;) {
-    client::Request request = make_request("GET", "/v1/events?limit=10000");
-    if (!last_id.empty()) request.target += "&since=" + client::percent_encode(last_id);
-    request.retry = false;
-    const auto response = client->call(std::move(request));
+    const auto poll = client_api::list_events().with_parameter("since", last_id).once();
+    const auto response = client->call(poll.request);
     if (response.status().code() == StatusCode::kWrongNode ||
         is_revoked_certificate(response.status())) {
       return session.judge(response).exit;
     }
-    const json::value document = is_stream(response) ? parse_json(response->body) : nullptr;
-    const json::array* events = find_list(document, "events");
-    if (events == nullptr) {
+    json::value document;
+    if (client_api::read_document(response, poll.shape, document)) {
       if (!std::exchange(is_reported, true)) {
         const std::string status =
             response ? " (HTTP status " + std::to_string(response->status) + ")" : "";
@@ -187,11 +188,7 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
     } else {
       is_reported = false;
       misses = 0;
-      for (const json::value& event : *events) {
-        print_cluster_event(session, event);
-        last_id = text_in(event, "id");
-      }
-      session.flush();
+      print_cluster_events(session, document, last_id);
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(250));
   }
@@ -201,20 +198,12 @@ Exit run_events(Session& session, const Arguments& arguments) {
   const std::string& since = arguments.text("since");
   if (!since.empty() && !parse_number(since))
     return session.refuse_usage("--since must be a number");
-  const Answer answer =
-      session.get("/v1/events?limit=10000" + (since.empty() ? "" : "&since=" + since));
+  const Answer answer = session.call(client_api::list_events().with_parameter("since", since));
   if (!answer) return answer.exit;
-  const json::value document = answer.json();
-  const json::array* events = find_list(document, "events");
-  if (events == nullptr) return Exit::kFailure;
   const bool goes_on = arguments.has("watch");
   if (!goes_on && !session.shows_tables()) return session.show_rows({}, answer, "events");
   std::string last_id = since;
-  for (const json::value& event : *events) {
-    print_cluster_event(session, event);
-    last_id = text_in(event, "id");
-  }
-  session.flush();
+  print_cluster_events(session, answer.document, last_id);
   return goes_on ? follow_events(session, answer.response, last_id) : Exit::kOk;
 }
 

@@ -16,6 +16,8 @@ struct SpanBounds {
   std::string start{};
   std::string end{};
 
+  friend bool operator==(const SpanBounds&, const SpanBounds&) = default;
+
   static void fields(auto& io, auto& self) {
     io(kBytes, "start", self.start);
     io(kBytes, "end", self.end);
@@ -31,6 +33,8 @@ struct RecoveredGroup {
   std::vector<uint64_t> lost{};
   std::optional<bool> provisional{};
   std::optional<bool> has_leader{};
+
+  friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 
   static void fields(auto& io, auto& self) {
     io(kDigits, "id", self.id);

@@ -40,7 +40,7 @@ def progress(index):
     return f"id: {index}\nevent: progress\ndata: {{}}\n\n"
 
 
-def run(command, *answers, first="", out=subprocess.PIPE, group="1", lines=0):
+def run(command, *answers, first="", out=subprocess.PIPE, group="1", lines=0, liveness=None):
     """Answers one request after the other. Returns the ended process and the requests.
 
     With `lines`, the process is killed once it has printed that many.
@@ -50,8 +50,8 @@ def run(command, *answers, first="", out=subprocess.PIPE, group="1", lines=0):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            if self.path == "/livez":  # Without Multiraft-Time, as below cluster version 4.
-                self.wfile.write(answer(200).encode())
+            if self.path == "/livez":  # Without Multiraft-Time, so writes are not retried.
+                self.wfile.write((liveness or answer(200)).encode())
                 return
             requests.append(self)
             self.wfile.write(next(left, NO_ANSWER).encode())
@@ -237,19 +237,13 @@ def test_Command_ThatAnOldNodeDoesNotKnow_SaysToUpgrade():
     assert done.returncode == USAGE and "too old for this request: upgrade it" in done.stderr
 
 
-@pytest.mark.parametrize("group", ["", "1"])
-def test_OkToStop_OnAnOldNode_NamesTheAlternative(group):
-    done, _ = run("node ok-to-stop 2 --wait", problem(404, "no_such_path"), group=group)
-    assert done.returncode == USAGE and "health --exit-when-healthy" in done.stderr
-    assert "--group" not in done.stderr
-
-
-def test_KeyInTheQuery_ThatAnOldNodeRefuses_IsSentInThePath():
-    refusal = problem(400, "bad_request", detail='"key_base64" is not a query parameter')
-    done, requests = run("del /a", refusal, answer(200))
-    assert done.returncode == 0, done
-    assert [request.path for request in requests] == [
-        "/v1/groups/1/kv?key_base64=L2E", "/v1/groups/1/kv/%2Fa"]
+def test_NodeOfAnOldRelease_GetsNoWrite_ButShowsItsHealth():
+    old = answer(200).replace("\r\n", "\r\nMultiraft-Served-By: 1\r\n", 1)
+    for command in ("put k v", "member add 4", "placement pause"):
+        done, requests = run(command, answer(200), liveness=old)
+        assert (done.returncode, requests) == (USAGE, []), command
+        assert "older than release 0.5.0" in done.stderr
+    assert run("health", answer(200, status="ok"), liveness=old)[0].returncode == 0
 
 
 def test_Version_AsJson():
@@ -288,7 +282,8 @@ def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
     assert done.returncode == 0
     assert re.findall(r'group "(\d+)" can still change', done.stderr) == ["8"]
     assert "free disk space" in done.stderr
-    done, _ = run("unsafe recover --lost 2 --yes", plan, answer(200, groups=[]), group="")
+    result = answer(200, groups=[], complete=True)
+    done, _ = run("unsafe recover --lost 2 --yes", plan, result, group="")
     assert done.returncode == 0 and "can still change" in done.stderr
 
 
@@ -301,7 +296,7 @@ def test_Recovery_ThatStalls_NamesADryRunThatWorks():
 
 def test_Recovery_NamesTheKeysThatAreOlderOrEmpty_AndWhereTheyMayBe():
     spans = {"inherited": [{"start": "a", "end": "m"}], "emptied": [{"start": "m", "end": ""}]}
-    result = answer(200, groups=[], removed=[2], **spans)
+    result = answer(200, groups=[], removed=[2], complete=True, **spans)
     done, _ = run("unsafe recover --lost 2 --yes", result, result, group="")
     assert re.search(r'return to the range.*"start":"a"', done.stderr)
     assert re.search(r'start empty.*"start":"m".*set-aside list', done.stderr)

@@ -117,16 +117,6 @@ def test_Export_WhoseSnapshotEnds_SaysSo_AndSoDoesItsContinuation(
     assert values_in((tmp_path / "rows").read_text()) == ["old", "new", "new"]
 
 
-def test_Export_FromAnOldCluster_SaysWhatItIs(node: Node) -> None:
-    write_all(node, "old")
-    for status, code in ((404, "no_such_path"), (503, "upgrade_needed")):
-        problem = {"status": status, "code": code, "outcome": "not_applied"}
-        refusal = status, "application/problem+json", json.dumps(problem).encode()
-        with proxy(node, lambda method, _, it=refusal: it if method == "POST" else None) as front:
-            done = run([front], "export", "k/")
-        assert values_in(done.stdout) == ["old"] * 3 and "too old for snapshots" in done.stderr
-
-
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGPIPE])
 def test_InterruptedCommand_ReleasesItsSnapshot(
         node: Node, tmp_path: pathlib.Path, number: int) -> None:

@@ -25,6 +25,13 @@
 namespace multiraft::cli {
 namespace {
 
+/// What an election publishes in the value of its key.
+struct Holder {
+  std::optional<std::string> value{};
+
+  static void fields(auto& io, auto& self) { io(responses::kText, "value", self.value); }
+};
+
 using AttemptKind = LockKey::Attempt::Kind;
 
 constexpr uint32_t kLockTtlDefault = 15;
@@ -339,12 +346,8 @@ Exit listen_to_election(Session& session, const Arguments& arguments) {
     const LockKey::Attempt seen = retrier.run(&LockKey::look, exit);
     if (exit != Exit::kOk) return exit;
     if (std::exchange(shown, seen.holder) != seen.holder) {
-      const json::value holder = parse_json(seen.holder.value_or(""));
-      const json::value* value = find_field(holder, "value");
-      session.write(printable(value != nullptr && value->is_string()
-                                  ? std::string(value->get_string())
-                                  : seen.holder.value_or("")) +
-                    "\n");
+      const std::string holder = seen.holder.value_or("");
+      session.write(printable(responses::from_text<Holder>(holder).value.value_or(holder)) + "\n");
       session.flush();
     }
     key.await_change(seen, INT64_MAX);

@@ -9,6 +9,8 @@
 #include "base/base64.h"
 #include "cli/lock/guard.h"
 #include "cli/lock/lock_watch.h"
+#include "client/api/cluster.h"
+#include "client/api/keys.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -20,13 +22,6 @@ LockKey::LockKey(const Session& session, std::string key, std::string value, uin
       key_field_(R"("key_base64":")" + encode_base64(key_) + '"'),
       value_field_(R"("value_base64":")" + encode_base64(value_) + '"'),
       ttl_seconds_(ttl_seconds) {}
-
-std::string LockKey::target_of(std::string_view route, const std::string& query) const {
-  std::string target =
-      session_.keyspace() + std::string(route) + (query.empty() ? "" : "?" + query);
-  if (!session_.options().group.empty()) target += query.empty() ? "?forward=1" : "&forward=1";
-  return target;
-}
 
 std::unique_ptr<client::Client> LockKey::client_for_next_endpoint() const {
   constexpr int64_t kFirstTimeoutMs = 2'000;
@@ -57,6 +52,7 @@ void LockKey::note_failure(Attempt& attempt) {
   const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
                         !client::problem_code(*attempt.response).empty();
   if (is_final || attempt.is_in_other_cluster() ||
+      attempt.response.status().code() == StatusCode::kUnsupported ||
       is_revoked_certificate(attempt.response.status())) {
     attempt.kind = Attempt::Kind::kRefused;
   }
@@ -69,13 +65,14 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
                                    std::vector<client::Field> fields) {
   const std::string body = R"({"compare":[)" + compare + R"(],"then":[)" + then +
                            R"(],"else":[{"get":{)" + key_field_ + "}}]}";
-  client::Request request = make_post(target_of("/txn"), body);
-  request.fields = std::move(fields);
-  Attempt attempt = send(std::move(request));
+  auto call = client_api::run_transaction(session_.group(), body)
+                  .with_parameter("forward", session_.group().empty() ? "" : "1");
+  call.request.fields = std::move(fields);
+  Attempt attempt = send(std::move(call.request));
   const int status = attempt.response ? attempt.response->status : 0;
-  const json::value answer = status == 200 ? parse_json(attempt.response->body) : nullptr;
-  const json::value* succeeded = find_field(answer, "succeeded");
-  if (succeeded == nullptr) {
+  const client_api::Reply<responses::TransactionResult<responses::Owned>> answer(attempt.response,
+                                                                                 call.shape);
+  if (!answer) {
     attempt.is_in_doubt = attempt.response
                               ? status >= 500 && !client::is_not_applied(*attempt.response)
                               : attempt.response.status().code() == StatusCode::kUnknownOutcome;
@@ -83,13 +80,12 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
     return attempt;
   }
   failures_ = 0;
-  attempt.index = bytes_in(answer, "index");
-  boost::system::error_code error;
-  const json::value* read = answer.find_pointer("/results/0/get", error);
-  if (read != nullptr && read->as_object().contains("etag")) {
-    attempt.holder = bytes_in(*read, "value");
+  attempt.index = std::to_string(answer->index);
+  const bool has_read = !answer->results.empty() && answer->results.front().get;
+  if (has_read && answer->results.front().get->etag) {
+    attempt.holder = answer->results.front().get->value.value_or("");
   }
-  const bool is_ours = *succeeded == true && read == nullptr;
+  const bool is_ours = answer->succeeded && !has_read;
   attempt.kind = is_ours ? Attempt::Kind::kOurs : Attempt::Kind::kNotOurs;
   return attempt;
 }
@@ -114,7 +110,7 @@ LockKey::Attempt LockKey::claim(const client_core::LockStep& step) {
   std::vector<client::Field> fields = claim_fields_;
   if (fields.empty()) {
     // This read also keeps the claim away from a node that is already frozen.
-    Attempt probe = send(make_request("GET", "/livez"));
+    Attempt probe = send(client_api::get_livez().request);
     if (!probe.response || probe.response->status >= 500) {
       note_failure(probe);
       return probe;

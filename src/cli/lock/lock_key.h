@@ -56,7 +56,6 @@ class LockKey {
   Attempt send(client::Request request);
   void note_failure(Attempt& attempt);
   /// Has the node forward the request, because a redirect would lead past a proxy.
-  std::string target_of(std::string_view route, const std::string& query = "") const;
   std::unique_ptr<client::Client> client_for_next_endpoint() const;
 
   const Session& session_;

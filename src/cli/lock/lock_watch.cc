@@ -5,6 +5,7 @@
 
 #include "base/base64.h"
 #include "client/access.h"
+#include "client/api/keys.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -15,10 +16,12 @@ LockWatch::LockWatch(const Session& session, const std::string& key,
       events_(std::move(events)),
       env_(session.environment()),
       thread_(env_.start_executor("lock-watch")) {
-  const std::string query = "?key_base64=" + encode_base64(key, Base64::kUrl) +
-                            (session.options().group.empty() ? "" : "&forward=1");
-  read_target_ = session.keyspace() + "/kv" + query;
-  watch_target_ = session.keyspace() + "/watch" + query;
+  const char* const forward = session.group().empty() ? "" : "1";
+  read_ = client_api::get_value(session.group(), key).with_parameter("forward", forward).request;
+  watch_ = client_api::watch_keys(session.group())
+               .with_parameter("key_base64", encode_base64(key, Base64::kUrl))
+               .with_parameter("forward", forward)
+               .request;
   thread_->run_and_wait([&] { start(session.access()); });
 }
 
@@ -56,7 +59,7 @@ void LockWatch::open_stream() {
     read();
     return true;
   };
-  stream_->call(make_request("GET", watch_target_), on_bytes, [this](Result<client::Response>) {
+  stream_->call(watch_, on_bytes, [this](Result<client::Response>) {
     thread_->run_at(env_.clock().now() + env::kSecond, [this] { open_stream(); });
   });
 }
@@ -72,12 +75,11 @@ void LockWatch::read() {
   is_read_outdated_ = idle == readers_.end();
   if (is_read_outdated_) return;
   idle->is_busy = true;
-  idle->caller->call(make_request("GET", read_target_), nullptr,
-                     [this, idle](const Result<client::Response>& response) {
-                       idle->is_busy = false;
-                       if (events_.on_change) on_read(response);
-                       if (is_read_outdated_) thread_->post([this] { read(); });
-                     });
+  idle->caller->call(read_, nullptr, [this, idle](const Result<client::Response>& response) {
+    idle->is_busy = false;
+    if (events_.on_change) on_read(response);
+    if (is_read_outdated_) thread_->post([this] { read(); });
+  });
 }
 
 /// A proxy's 404 or sign-in page says nothing about the key.

@@ -47,8 +47,8 @@ class LockWatch {
   void read();
   void on_read(const Result<client::Response>& response);
 
-  std::string read_target_;
-  std::string watch_target_;
+  client::Request read_;
+  client::Request watch_;
   const std::optional<std::string> value_;
   Events events_;
   env::Environment& env_;

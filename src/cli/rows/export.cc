@@ -9,8 +9,6 @@
 #include <optional>
 #include <utility>
 
-#include "backup/key_span.h"
-#include "base/base64.h"
 #include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
 #include "cli/snapshot_use.h"
@@ -19,14 +17,12 @@
 namespace multiraft::cli {
 namespace {
 
-std::string export_text(RowFormat format, const json::object& item) {
-  if (format == RowFormat::kJsonLines) {
-    json::object row;
-    for (const auto& field : item) {
-      if (RowFields().find(field.key()) != nullptr) row[field.key()] = field.value();
-    }
-    return json::serialize(row) + "\n";
-  }
+std::string export_text(RowFormat format, const responses::Item<responses::Owned>& read) {
+  json::object item;
+  put_bytes(item, "key", read.key);
+  if (read.value) put_bytes(item, "value", *read.value);
+  if (read.expires_at) item["expires_at"] = *read.expires_at;
+  if (format == RowFormat::kJsonLines) return json::serialize(item) + "\n";
   RowFields fields;
   for (const auto& field : item) {
     auto* place = fields.find(field.key());
@@ -35,23 +31,27 @@ std::string export_text(RowFormat format, const json::object& item) {
   return csv_text(fields);
 }
 
-std::string bound_parameter(std::string_view name, const std::string& key) {
-  return "&" + std::string(name) + "_base64=" + encode_base64(key, Base64::kUrl);
+using Scan = client_api::Call<responses::KeyPage>;
+
+/// Reads the keys before `end`. It lacks their start, since start, end and page token together may
+/// be too long.
+Scan scan_before(const Session& session, const std::string& end) {
+  Scan scan = client_api::scan_keys(session.group()).with_parameter("limit", "1000");
+  return end.empty() ? scan : std::move(scan).with_key("end", end);
 }
 
-/// The request for the keys up to the last with the prefix. It lacks their start, since start, end
-/// and page token together may be too long.
-std::string export_target(const Session& session, const std::string& prefix) {
-  return session.keyspace() + "/kv?limit=1000" + backup::span_query({{}, prefix_end(prefix)});
+/// The page that `token` names, or without a token the one that begins at `start`.
+TypedAnswer<responses::KeyPage> read_page(Session& session, Scan scan, const std::string& start,
+                                          const std::string& token) {
+  if (token.empty() && !start.empty()) client_api::add_key_parameter(scan.request, "start", start);
+  return read_key_page(session, std::move(scan).with_parameter("page_token", token));
 }
 
 /// 0 if nobody looks, or if the cluster cannot tell.
 uint64_t count_for_progress(Session& session, const std::string& prefix) {
   if (isatty(STDERR_FILENO) == 0) return 0;
-  const json::value answer =
-      session.peek(session.keyspace() + "/kv?count_only=true" + bound_parameter("prefix", prefix));
-  const json::value* count = find_field(answer, "count");
-  return count != nullptr && count->is_int64() ? static_cast<uint64_t>(count->get_int64()) : 0;
+  return session.peek(client_api::count_keys(session.group()).with_key("prefix", prefix))
+      ->count.value_or(0);
 }
 
 /// Writes rows so that the output ends within a row until finish() is called. A reader can then
@@ -95,10 +95,8 @@ class RowWriter {
 
 /// The requests of an export, and what it knows about their consistency.
 struct ExportSource {
-  std::string target;
-  std::string first_key;  ///< For the first request. Empty: `target` implies it.
-  /// Why there is no snapshot, unless the user has asked for that.
-  std::string lack_of_snapshot{};
+  Scan scan;
+  std::string first_key;  ///< For the first request. Empty: `scan` implies it.
   // -- Set by export_pages().
   uint64_t pages = 0;
   bool has_expired = false;
@@ -113,24 +111,21 @@ Exit export_pages(Session& session, const std::string& prefix, ExportSource& sou
   if (format == RowFormat::kCsv && done.bytes == 0) writer.add(csv_header());
   // The last key itself is skipped below: with one more byte it might be too long.
   const std::string first = std::max(source.first_key, done.last_key);
-  const std::string start = first.empty() ? "" : bound_parameter("start", first);
-  Page page;
+  std::string token;
   do {
-    page = session.get_page(source.target + (page.next.empty() ? start : page.next), "items",
-                            "a page of keys");
-    source.has_expired = page.has_snapshot_expired;
-    if (page.exit != Exit::kOk) return page.exit;
+    const auto page = read_page(session, source.scan, first, token);
+    source.has_expired = client::problem_code(page.response) == "snapshot_expired";
+    if (!page) return page.exit;
     ++source.pages;
-    for (const json::value& item : page.items) {
-      if (!done.last_key.empty() && std::exchange(done.last_key, {}) == bytes_in(item, "key")) {
-        continue;
-      }
-      writer.add(export_text(format, item.as_object()));
+    token = page->next_page_token.value_or("");
+    for (const auto& item : *page->items) {
+      if (!done.last_key.empty() && std::exchange(done.last_key, {}) == item.key) continue;
+      writer.add(export_text(format, item));
       ++done.keys;
     }
     writer.flush();
     show_transfer(session, done.keys, total);
-  } while (!page.next.empty());
+  } while (!token.empty());
   writer.finish();
   return Exit::kOk;
 }
@@ -138,21 +133,16 @@ Exit export_pages(Session& session, const std::string& prefix, ExportSource& sou
 Exit choose_source(Session& session, const Arguments& arguments, backup::SnapshotHolder& snapshots,
                    ExportSource& source) {
   const std::string& prefix = arguments.text("PREFIX");
-  source = {export_target(session, prefix), prefix};
-  if (arguments.has("no-snapshot")) return Exit::kOk;
-  backup::Snapshot snapshot{arguments.text("snapshot-id"), {}, {}};
+  source = {scan_before(session, prefix_end(prefix)), prefix};
   if (arguments.has("snapshot-id")) {
-    source.target += "&" + snapshot.parameter();
-  } else if (!session.options().group.empty()) {
-    source.lack_of_snapshot = "an explicit group has no snapshots";
-  } else if (auto failure = snapshots.take(KeySpan::with_prefix(prefix), snapshot)) {
-    if (!backup::is_too_old(*failure)) {
+    client_api::add_parameter(source.scan.request, "snapshot", arguments.text("snapshot-id"));
+  } else if (!arguments.has("no-snapshot") && session.group().empty()) {
+    backup::Snapshot snapshot;
+    if (auto failure = snapshots.take(KeySpan::with_prefix(prefix), snapshot)) {
       const Exit exit = explain_failure(session, std::move(*failure));
       return session.fail(exit, "cannot take a snapshot; --no-snapshot exports without one");
     }
-    source.lack_of_snapshot = "the cluster is too old for snapshots";
-  } else {
-    source = {"/v1/kv?limit=1000&" + snapshot.parameter(), {}};
+    source = {scan_before(session, "").with_parameter("snapshot", snapshot.id), {}};
   }
   return Exit::kOk;
 }
@@ -178,9 +168,10 @@ Exit export_rows(Session& session, const Arguments& arguments, RowFormat format,
                      std::to_string(earlier_keys) + " keys are from an earlier run" +
                      (arguments.has("snapshot-id") ? ", unless that had the same --snapshot-id"
                                                    : ". If you need that, export again"));
-  } else if (!source.lack_of_snapshot.empty() && source.pages > 1) {
-    session.complain("the export is not the state of one instant, because " +
-                     source.lack_of_snapshot + "; --no-snapshot hides this note");
+  } else if (!session.group().empty() && source.pages > 1) {
+    session.complain(
+        "the export is not the state of one instant, because an explicit group has no snapshots; "
+        "--no-snapshot hides this note");
   }
   return exit;
 }
@@ -188,20 +179,19 @@ Exit export_rows(Session& session, const Arguments& arguments, RowFormat format,
 /// Appending to a finished export would mix old rows with new ones, so its rows must be current.
 Exit check_rows_are_current(Session& session, const std::string& path, const std::string& prefix,
                             const Exported& done) {
-  const std::string target = export_target(session, prefix);
-  const std::string start = prefix.empty() ? "" : bound_parameter("start", prefix);
+  const Scan scan = scan_before(session, prefix_end(prefix));
   uint64_t keys = 0;
   uint32_t checksum = 0;
-  Page page;
+  std::string token;
   do {
-    page = session.get_page(target + (page.next.empty() ? start : page.next), "items",
-                            "a page of keys");
-    if (page.exit != Exit::kOk) return page.exit;
-    for (size_t i = 0; i < page.items.size() && keys < done.keys; ++i, ++keys) {
-      checksum =
-          row_checksum(bytes_in(page.items[i], "key"), bytes_in(page.items[i], "value"), checksum);
+    const auto page = read_page(session, scan, prefix, token);
+    if (!page) return page.exit;
+    token = page->next_page_token.value_or("");
+    for (size_t i = 0; i < page->items->size() && keys < done.keys; ++i, ++keys) {
+      const auto& item = (*page->items)[i];
+      checksum = row_checksum(item.key, item.value.value_or(""), checksum);
     }
-  } while (!page.next.empty() && keys < done.keys);
+  } while (!token.empty() && keys < done.keys);
   if (keys == done.keys && checksum == done.checksum) return Exit::kOk;
   return session.refuse_usage(
       path + " looks finished, and its rows differ from the current keys: remove it for a new " +
@@ -249,7 +239,7 @@ Exit run_export(Session& session, const Arguments& arguments) {
   }
   if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.
-  ExportFile file(path, *format, session.keyspace(), prefix);
+  ExportFile file(path, *format, client_api::keyspace_path(session.group()), prefix);
   Exit exit = open_export(session, arguments, file, done);
   if (exit != Exit::kOk) return exit;
   exit = export_rows(session, arguments, *format, done, file.stream());

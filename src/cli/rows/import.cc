@@ -17,6 +17,8 @@
 #include "cli/rows/sorted_rows.h"
 #include "cli/rows/transfer.h"
 #include "cli/rows/two_pass_file.h"
+#include "client/api/cluster.h"
+#include "client/api/keys.h"
 
 namespace multiraft::cli {
 namespace {
@@ -34,7 +36,8 @@ RowFormat guess_row_format(TwoPassFile& file, const std::string& encoding) {
 bool is_import_mark(std::string_view text) {
   const std::vector<std::string> words = absl::StrSplit(std::string(text), ' ');
   return words.size() == 5 && parse_number(words[0]) && parse_number(words[1]) &&
-         words[2].starts_with("/v1") && words[3].ends_with(',') && parse_number(words[4]);
+         words[2].starts_with(client_api::keyspace_path("")) && words[3].ends_with(',') &&
+         parse_number(words[4]);
 }
 
 enum class RowOrder : uint8_t { kOfFile, kByKey };
@@ -200,21 +203,21 @@ class Import {
                         " has no rows; if it is an export, check that the export succeeded");
     }
     // A cluster that cannot be reached at all is not waited for.
-    const Answer alive = session_.call(make_request("GET", "/livez"));
+    const Answer alive = session_.call(client_api::get_livez());
     if (!alive) return alive.exit;
-    const ImportMark mark(
-        path_, checksum_,
-        std::to_string(total_) + " " + session_.keyspace() + " " + endpoints_text());
+    const ImportMark mark(path_, checksum_,
+                          std::to_string(total_) + " " +
+                              client_api::keyspace_path(session_.group()) + " " + endpoints_text());
     if (mark.file().is_foreign()) {
       const std::string why = mark.file().path() + " was not written by import and is left alone";
       if (continues) return session_.refuse_usage(why + ": leave out --continue");
       session_.complain(why + ", so this import cannot be continued after an interruption");
     }
     // A new cluster at the same endpoints has none of the rows, so this mark names the cluster.
-    const ImportMark finished(path_, checksum_,
-                              std::to_string(total_) + " " + session_.keyspace() + " " +
-                                  endpoints_text() +
-                                  std::string(alive.response.field("Multiraft-Cluster")) + ",");
+    const ImportMark finished(
+        path_, checksum_,
+        std::to_string(total_) + " " + client_api::keyspace_path(session_.group()) + " " +
+            endpoints_text() + std::string(alive.response.field("Multiraft-Cluster")) + ",");
     if (continues && total_ > 0 &&
         finished.read().value_or(ImportMark::Progress()).rows == total_) {
       session_.complain("this import has already finished; to repeat it, leave out --continue");
@@ -343,7 +346,7 @@ class Import {
       session_.complain(path_ + " is imported in its own order, which takes longer");
     }
     // The node may have closed the idle connection meanwhile. A read can be retried safely then.
-    const Answer alive = session_.call(make_request("GET", "/livez"));
+    const Answer alive = session_.call(client_api::get_livez());
     return alive ? Exit::kOk : alive.exit;
   }
 

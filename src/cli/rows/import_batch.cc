@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "client/api/keys.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -17,20 +18,21 @@ namespace {
 constexpr size_t kBatchBytesMax = 1'000'000;
 
 /// Each range of a batch has its own outcome. One that is unknown outweighs all others.
-Exit exit_of_results(const json::value& answer, std::string& why) {
-  const json::array* results = find_list(answer, "results");
-  if (results == nullptr) {
+Exit exit_of_results(const std::string& body, std::string& why) {
+  const auto results =
+      responses::from_text<responses::BatchResults<responses::Owned>>(body).results;
+  if (results.empty()) {
     why = "the response has no results";
     return Exit::kFailure;
   }
   Exit exit = Exit::kOk;
-  for (const json::value& result : *results) {
-    const json::value* status = find_field(result, "status");
-    if (status == nullptr || *status == 204) continue;
-    Exit own = status->is_int64() ? exit_of(static_cast<int>(status->get_int64())) : Exit::kFailure;
-    if (text_in(result, "outcome") == "unknown") own = Exit::kUnknown;
+  for (const auto& result : results) {
+    // The results of a transaction have no status.
+    if (result.status == 0 || result.status == 204) continue;
+    const Exit own =
+        result.outcome == "unknown" ? Exit::kUnknown : exit_of(static_cast<int>(result.status));
     if (exit != Exit::kOk && own != Exit::kUnknown) continue;
-    why = bytes_in(result, "detail");
+    why = result.detail.value_or("");
     exit = own;
   }
   return exit;
@@ -80,9 +82,11 @@ Exit ImportBatch::send(Session& session) const {
 }
 
 Exit ImportBatch::send(Session& session, std::span<const std::string> puts) const {
+  const std::string list = absl::StrJoin(puts, ",");
   client::Request request =
-      make_post(session.keyspace() + (is_transaction_ ? "/txn" : "/batch"),
-                (is_transaction_ ? "{\"then\":[" : "{\"ops\":[") + absl::StrJoin(puts, ",") + "]}");
+      is_transaction_
+          ? client_api::run_transaction(session.group(), "{\"then\":[" + list + "]}").request
+          : client_api::run_batch(session.group(), "{\"ops\":[" + list + "]}").request;
   request.adds_idempotency_key = is_transaction_;
   const absl::Time end = absl::Now() + absl::Milliseconds(4 * session.options().client.timeout_ms);
   for (;; absl::SleepFor(absl::Milliseconds(200))) {
@@ -96,7 +100,7 @@ Exit ImportBatch::send(Session& session, std::span<const std::string> puts) cons
     }
     const Answer answer = session.judge_write(std::move(response));
     std::string why;
-    const Exit exit = answer ? exit_of_results(answer.json(), why) : answer.exit;
+    const Exit exit = answer ? exit_of_results(answer.response.body, why) : answer.exit;
     if (exit != Exit::kUnavailable || answer.is_other_cluster || absl::Now() >= end) {
       if (!why.empty()) session.complain(why);
       return exit;

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <ctime>
 #include <filesystem>
@@ -15,7 +16,6 @@
 #include <vector>
 
 #include "base/crc32c.h"
-#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/testing/scratch.h"
 #include "cli/command_line.h"
@@ -129,6 +129,8 @@ class TransferTest : public testing::Test {
     const std::string endpoint = "127.0.0.1:" + std::to_string(server_.server().port());
     std::vector<const char*> argv = {"multiraftctl", "--endpoints", endpoint.c_str()};
     for (const std::string& word : words) argv.push_back(word.c_str());
+    // The fake service cannot take snapshots. The cluster tests export with them.
+    if (std::ranges::count(words, "export") > 0) argv.push_back("--no-snapshot");
     const CommandLine line = parse_command_line(static_cast<int>(argv.size()), argv.data());
     if (line.command == nullptr) return {line.exit, {}, line.text};
     const Session::Options options = *Session::read_options(line.arguments);
@@ -171,7 +173,7 @@ class TransferTest : public testing::Test {
     const json::value page = parse_json(server_.request("GET", "/v1/kv").body);
     Pairs pairs;
     for (const json::value& item : page.at("items").as_array()) {
-      pairs[bytes_in(item, "key")] = bytes_in(item, "value");
+      pairs[responses::bytes_in(item, "key")] = responses::bytes_in(item, "value");
     }
     EXPECT_EQ(server_.request("DELETE", "/v1/kv?start=%00").status, 204);
     return pairs;
@@ -437,7 +439,7 @@ class UnsortedImportTest : public TransferTest {
   }
   uint64_t etag_of(const std::string& key) {
     const json::value page = parse_json(server_.request("GET", "/v1/kv?prefix=" + key).body);
-    return std::stoull(text_in(page.at("items").at(0), "etag"));
+    return std::stoull(responses::text_in(page.at("items").at(0), "etag"));
   }
 
   uint32_t checksum_ = 0;
@@ -492,11 +494,7 @@ TEST_F(UnsortedImportTest, RowsBeyondTheBuffer_AreSortedOnDisk_OrWrittenUnsorted
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
 }
 
-/// The fake service has no pins, so these exports meet a cluster that is too old for snapshots.
-class ExportTest : public TransferTest {
- protected:
-  ExportTest() { server_.links.set_cluster_version(version_of(Feature::kPins) - 1); }
-};
+using ExportTest = TransferTest;
 
 TEST_F(ExportTest, Export_IsImportedUnchanged_WithoutANote) {
   Pairs pairs;

@@ -5,6 +5,17 @@
 #include "base/base64.h"
 
 namespace multiraft::client_api {
+namespace {
+
+bool has_shape(const json::value& document, const Shape& shape) {
+  const json::object* object = document.if_object();
+  if (object == nullptr || !(shape.field.empty() || object->contains(shape.field))) return false;
+  // A struct would lack a token of another type, so that the page would pass for the last one.
+  const json::value* token = object->if_contains("next_page_token");
+  return token == nullptr || token->is_string();
+}
+
+}  // namespace
 
 client::Request make_request(std::string method, std::string target, const json::value& body) {
   if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
@@ -17,6 +28,8 @@ void add_parameter(client::Request& request, std::string_view name, std::string_
 }
 
 void add_key_parameter(client::Request& request, std::string_view name, std::string_view key) {
+  constexpr size_t kLongKeyBytes = 1024;
+  if (key.size() < kLongKeyBytes) return add_parameter(request, name, key);
   add_parameter(request, std::string(name) + "_base64", encode_base64(key, Base64::kUrl));
 }
 
@@ -31,10 +44,7 @@ MaybeFailure read_document(const Result<client::Response>& response, const Shape
   }
   document = responses::parse_json(response->body);
   if (shape.what.empty()) return std::nullopt;
-  const json::object* object = document.if_object();
-  if (object != nullptr && (shape.field.empty() || object->contains(shape.field))) {
-    return std::nullopt;
-  }
+  if (has_shape(document, shape)) return std::nullopt;
   document = nullptr;
   const std::string fault =
       responses::has_too_many_values(response->body)

@@ -52,8 +52,7 @@ struct Call {
     if (!value.empty()) add_parameter(request, name, value);
     return std::move(*this);
   }
-  /// Adds the parameter `name`_base64, even for an empty key. Two long keys fit into the target of
-  /// a request only in this form.
+  /// Also adds an empty key. A long one is sent as `name`_base64, so that two fit into a target.
   Call with_key(std::string_view name, std::string_view key) && {
     add_key_parameter(request, name, key);
     return std::move(*this);

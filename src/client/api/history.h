@@ -35,6 +35,11 @@ inline Call<responses::Fences> list_fences() {
   return {make_request("GET", "/v1/fences"), {"a list of fences", "fences"}};
 }
 
+/// Only for showing the document, because src/backup has a parser of its own for it.
+inline Call<> show_restores() {
+  return {make_request("GET", "/v1/restores"), {"a list of restores", "restores"}};
+}
+
 inline Call<responses::BackupRecords> list_backups() {
   return {make_request("GET", "/v1/backups"), {"a list of backups", "backups"}};
 }

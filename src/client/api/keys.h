@@ -50,7 +50,8 @@ inline Call<> watch_keys(std::string_view group) {
 
 inline Call<responses::TransactionResult<responses::Owned>> run_transaction(std::string_view group,
                                                                             std::string json_text) {
-  return {{"POST", keyspace_path(group) + "/txn", {}, std::move(json_text), "application/json"}};
+  return {{"POST", keyspace_path(group) + "/txn", {}, std::move(json_text), "application/json"},
+          {"the result of a transaction", "succeeded"}};
 }
 inline Call<responses::BatchResults<responses::Owned>> run_batch(std::string_view group,
                                                                  std::string json_text) {
