@@ -140,7 +140,7 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
     MR_RETURN_IF_ERROR(check_target());
   }
   MR_RETURN_IF_ERROR(
-      check_user_choice(foreign_credentials(), options_.permissions, options_.user_flags));
+      check_user_choice(credentials_to_confirm(), options_.permissions, options_.user_flags));
   MR_RETURN_IF_ERROR(plan_revocations());
   announce_access();
   if (options_.is_dry) return false;

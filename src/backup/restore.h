@@ -144,7 +144,7 @@ class Restorer {
   // -- restore_users.cc
   bool restores_users() const;
   /// Valid after plan_access().
-  SavedCredentials foreign_credentials() const;
+  SavedCredentials credentials_to_confirm() const;
   /// Refuses a choice of users that this run could not carry out.
   Status check_user_flags() const;
   /// Decides which access comes back, and narrows the client CAs of stores_ accordingly.

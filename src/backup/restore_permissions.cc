@@ -18,7 +18,8 @@ Status check_user_choice(const SavedCredentials& saved, const RestorePermissions
   if (kinds.empty()) return Status::ok();
   return {StatusCode::kConflict,
           absl::StrCat("the backup has ", absl::StrJoin(kinds, " and "),
-                       ", so the credentials of the saved cluster would work in this one. If this "
+                       ", whose credentials would work in this cluster, including any that were "
+                       "revoked after the backup's last copy of them. To accept that, as when this "
                        "cluster replaces the saved one, add ",
                        std::string(flags.add), ". To leave them out, as for a test copy, add ",
                        std::string(flags.omit))};

@@ -19,7 +19,8 @@ struct RestorePermissions {
   bool omits_users = false;         ///< They are left out.
 };
 
-/// The credentials of another cluster that a restore would make valid.
+/// The credentials that a restore would make valid, if they are another cluster's or may have been
+/// withdrawn.
 struct SavedCredentials {
   size_t users = 0;
   size_t stores = 0;  ///< Those with a client CA.

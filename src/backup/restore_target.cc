@@ -148,7 +148,7 @@ Status Restorer::check_target() {
     if (!occupied) return occupied.status();
     target.occupied = std::move(*occupied);
   }
-  target.credentials = foreign_credentials();
+  target.credentials = credentials_to_confirm();
   return check_permissions(target, options_.permissions);
 }
 

@@ -109,8 +109,10 @@ bool Restorer::restores_users() const {
          !has_received_users(journal_.restores(), source_.cluster);
 }
 
-SavedCredentials Restorer::foreign_credentials() const {
-  return origin_.cluster == history_.cluster ? SavedCredentials() : count_credentials(access_);
+SavedCredentials Restorer::credentials_to_confirm() const {
+  const bool is_current = options_.source->knows_later_access();
+  if (is_current && origin_.cluster == history_.cluster) return {};
+  return count_credentials(access_);
 }
 
 Status Restorer::check_user_flags() const {

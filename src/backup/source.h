@@ -28,6 +28,8 @@ class Source {
   virtual Result<registry::RegistryView> read_registry() = 0;
   /// The cluster and the epoch that this state is from.
   BackupOrigin origin() const;
+  /// False for the output of `backup save`, which knows nothing that was withdrawn after it.
+  virtual bool knows_later_access() const { return false; }
   /// The newest registries that the backup has besides this state, which tell what access was
   /// withdrawn since. Fails if one is damaged, unless the caller `accepts_older` ones.
   virtual Result<std::vector<registry::RegistryView>> read_later_registries(bool accepts_older);

@@ -83,7 +83,8 @@ def test_RestoredStore_DoesNotShareACaWithUsersOrNodes(company, tmp_path):
     company.reload(node, {"ca.crt": company.root.pem + of_nodes.pem})
 
     for store in stores:
-        output = company.ctl("backup", "restore", tmp_path / "backup", "--only", store, "--yes")
+        output = company.ctl("backup", "restore", tmp_path / "backup", "--only", store, "--yes",
+                             "--add-users")
         assert api_identity(node, Pair("admin", of_users)) == "admin"
         assert raft_admits(node, Pair(NODE_NAME, of_nodes))
         assert f"store {store} was restored without its client_ca" in output

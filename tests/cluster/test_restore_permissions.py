@@ -109,6 +109,19 @@ def test_NewCluster_GetsTheSavedUsersOnlyByChoice(
     assert contents(node)[b"monday"] == b"saved" and not grants_by_user(node)
 
 
+def test_OwnSavedBackup_BringsBackARemovedUserOnlyByChoice(
+        new_cluster: NewCluster, tmp_path: pathlib.Path) -> None:
+    node = one_node(new_cluster)
+    ctl(node, "user", "set", "leaver", "admin")
+    ctl(node, "put", "k", "v")
+    ctl(node, "backup", "save", tmp_path / "saved")
+    ctl(node, "user", "remove", "leaver")
+    said = restore(node, tmp_path / "saved", "--merge", status=4)
+    assert "revoked" in said and "--add-users" in said and not states(node)
+    restore(node, tmp_path / "saved", "--merge", "--no-users")
+    assert not grants_by_user(node)
+
+
 def test_RestoreAtTheStart_NeedsTheSameChoice(
         new_cluster: NewCluster, nights: list[pathlib.Path], tmp_path: pathlib.Path) -> None:
     flag = f"-restore={nights[0]}"

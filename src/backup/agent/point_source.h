@@ -31,6 +31,7 @@ class PointSource final : public backup::Source {
   const backup::Archive& archive() const override { return archive_; }
   uint64_t edition() const override { return edition_; }
   Result<registry::RegistryView> read_registry() override;
+  bool knows_later_access() const override { return location_ != nullptr; }
   Result<std::vector<registry::RegistryView>> read_later_registries(bool accepts_older) override;
   Result<backup::StateSummary> read(const backup::ArchiveFile& file,
                                     const backup::RecordSink& sink) override;
