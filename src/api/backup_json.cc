@@ -275,12 +275,12 @@ responses::BackupRecord backup_response(const service::BackupHealth& backup) {
                               .max_age = record.max_age_seconds,
                               .stale = backup.has(service::BackupFault::kStale),
                               .now = time_text(backup.now_ms),
-                              .detailed = backup.is_detailed};
+                              .detailed = true};
   out.problems.emplace();
   for (const service::BackupFault fault : backup.faults) {
     out.problems->emplace_back(service::code_of(fault).name());
   }
-  if (backup.is_detailed) put_backup_details(out, record.details);
+  put_backup_details(out, record.details);
   if (backup.cluster_epoch) put_backup_checks(out, backup, *backup.cluster_epoch);
   return out;
 }

@@ -35,11 +35,11 @@ inline constexpr ClusterVersion kClusterVersions[] = {
 inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
 inline constexpr uint32_t kNewestClusterVersion = std::end(kClusterVersions)[-1].number;
 /// Below this version, a cluster only replicates, reports its state, and can be repaired.
-inline constexpr uint32_t kMinimumServingVersion = 4;
+inline constexpr uint32_t kMinimumServingVersion = 6;
 /// A running node takes part only if its binary supports this version.
 inline constexpr uint32_t kOldestPeerVersion = kMinimumServingVersion;
 /// The last release that works with older nodes. A rolling upgrade of such nodes goes through it.
-inline constexpr std::string_view kIntermediateRelease = "0.3.0";
+inline constexpr std::string_view kIntermediateRelease = "0.5.0";
 
 /// `version` must be in the table.
 constexpr std::string_view release_of(uint32_t version) {

@@ -28,7 +28,6 @@ enum class Feature : uint32_t {
   kStamps = 4,            ///< Commands with a kv::Stamp, which Idempotency-Time needs.
   kCounters = 4,          ///< The operation `add`.
   kRefills = 4,           ///< A recovery fills a lost range from a remnant.
-  kRestoreMarks = 4,      ///< A restore closes the keys or the store that it is loading.
   kRestoreRecords = 4,    ///< The registry records restores.
   kRevocations = 4,       ///< The registry records the keys of nodes, and revoked keys.
   kRecoveryMarks = 4,     ///< The registry records which replicas a recovery has discarded.
@@ -55,9 +54,7 @@ enum class Feature : uint32_t {
   kIdleForgetting = 6,   ///< A group without keyed writes forgets its remembered requests.
   kKeptVoters = 6,       ///< A live voter leaves only in the change that promotes its successor.
   kSharedLocks = 6,      ///< Transactions across ranges share their locks for reads and adds.
-  kLockFreeReads = 6,    ///< Ranges confirm reads without locks, and keep reservations.
   kLongRetention = 6,    ///< A busy range remembers its requests for longer.
-  kWinningCuts = 6,      ///< A cut ends the transactions in its way, and backups have their share.
   kCompactFeeds = 6,     ///< Feeds that keep only tombstones, and catch up by scanning.
   kFeedConsumers = 6,    ///< A feed records its one consumer.
   kListedSnapshots = 6,  ///< Snapshots can be listed, and end with their user.

@@ -12,13 +12,12 @@ std::string version_conflict(NodeId node, const VersionRange& versions, uint32_t
 }
 
 std::string upgrade_path() {
-  return "A rolling upgrade must start from multiraft " +
-         std::string(release_of(kOldestPeerVersion)) + " or later, with a cluster version of " +
+  const std::string release(kIntermediateRelease);
+  return "A rolling upgrade must start from multiraft " + release + " at cluster version " +
          std::to_string(kOldestPeerVersion) +
-         " or higher. Either stop all nodes and start them with the new release, or first upgrade "
-         "all nodes to " +
-         std::string(kIntermediateRelease) +
-         ", one by one, and remove those that stay down (docs/operate/upgrade.md)";
+         ". Either stop all nodes and start them with the new release, without a hold, or first "
+         "upgrade all nodes to " +
+         release + ", remove their hold, and remove those that stay down (docs/operate/upgrade.md)";
 }
 
 }  // namespace multiraft

@@ -14,7 +14,7 @@ mr_module(cluster COLD
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
           lifecycle/trust_link.cc lifecycle/registry_lag.cc lifecycle/confirmations.cc
           lifecycle/registry_lease.cc
-          lifecycle/serving_gate.cc lifecycle/version_watch.cc
+          lifecycle/serving_gate.cc lifecycle/version_hold.cc lifecycle/version_watch.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
           members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc

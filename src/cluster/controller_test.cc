@@ -686,7 +686,7 @@ TEST_F(ControllerTest, OldMemberHoldsTheVersionBack_OnlyNewNodesJoin) {
   EXPECT_EQ(cluster_.view(1).node(NodeId(5)), nullptr);
 }
 
-TEST_F(ControllerTest, ReleaseWithoutAnnouncement_JoinsOnlyOnceTheVersionHasRisen) {
+TEST_F(ControllerTest, LastRelease_JoinsOnlyOnceTheVersionHasRisen) {
   for (uint64_t id = 1; id <= 2; ++id) cluster_.node(id).versions = kTooOld;
   cluster_of(2);
   const auto upgrade = [&](uint64_t id) {
@@ -695,7 +695,7 @@ TEST_F(ControllerTest, ReleaseWithoutAnnouncement_JoinsOnlyOnceTheVersionHasRise
     start_ready(id);
     cluster_.run_for(5 * env::kSecond);
   };
-  // Like 0.3.0, that request names all versions that its sender supports.
+  // Like that of 0.5.0, this request names a version below kOldestPeerVersion as its lowest.
   upgrade(1);
   EXPECT_THAT(join_from_another_disk(3).text, HasSubstr("too old to join"));
   upgrade(2);

@@ -6,7 +6,7 @@ mr_module(keyspace
           exactly_once.cc group_router.cc peer_server.cc fences.cc span_commands.cc
           watch/local_parts.cc watch/merged_watch.cc watch/poll_messages.cc watch/poll_server.cc
           watch/polled_parts.cc watch/watches.cc watch/held_answers.cc
-          txn/attempt.cc txn/coordinator.cc txn/cut.cc txn/ending.cc txn/questions.cc
+          txn/attempt.cc txn/coordinator.cc txn/ending.cc txn/questions.cc
           txn/forgets.cc txn/sweeper.cc txn/transactions.cc txn/lock_free.cc txn/pieces.cc
           txn/read_rounds.cc txn/refresh.cc txn/transact.cc
           history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc

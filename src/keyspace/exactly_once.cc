@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "keyspace/txn/questions.h"
 
 namespace multiraft::keyspace {
@@ -43,10 +42,8 @@ class StampedWrite {
     if (request.kind == Kind::kErase) {
       request.stamp = kv::Stamp{first_attempt, request.stamp.value_or(kv::Stamp()).fingerprint};
     } else {
-      const bool keeps_long =
-          has_feature(self.ranges_.peers.cluster_version(), Feature::kLongRetention);
-      request.command = kv::with_stamp(request.command,
-                                       {.first_attempt = first_attempt, .keeps_long = keeps_long});
+      request.command =
+          kv::with_stamp(request.command, {.first_attempt = first_attempt, .keeps_long = true});
     }
     self.ranges_.call(self.caller_, request, RangeCaller::repeat_for(self.caller_),
                       [write = std::move(write)](RangeReply reply) mutable {

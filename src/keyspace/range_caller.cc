@@ -121,12 +121,6 @@ Retry RangeCaller::retry_for(const admission::Account& account) const {
 }
 
 void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
-  // An older node could neither decode nor apply the request.
-  if (request.kind == Kind::kTransaction) {
-    if (auto refused = upgrade_error(request.command, peers.cluster_version())) {
-      return done(failed_reply(std::move(*refused)));
-    }
-  }
   Retry retry = retry_for(caller.account);
   // Otherwise a write that has waited for the whole request timeout would wait once more.
   if (request.is_stamped()) (void)retry.has_time(clock.now());

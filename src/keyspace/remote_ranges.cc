@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feature.h"
-#include "base/upgrade_advice.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
 
@@ -34,21 +32,6 @@ service::Error idempotency_key_expired_error() {
 
 service::Error add_error(const kv::AddFailure& failure) {
   return {StatusCode::kInvalidArgument, failure.message(), {}, failure.reason()};
-}
-
-std::optional<service::Error> upgrade_error(std::string_view command, uint32_t cluster_version) {
-  if (kv::is_sharing(command) && !has_feature(cluster_version, Feature::kSharedLocks)) {
-    return service::Error{StatusCode::kUnsupported,
-                          "an add without its sum needs cluster version " +
-                              std::to_string(version_of(Feature::kSharedLocks)) +
-                              MR_UPGRADE_ADVICE};
-  }
-  if (has_feature(cluster_version, Feature::kCounts) || !kv::is_extended(command)) {
-    return std::nullopt;
-  }
-  return service::Error{StatusCode::kUnsupported, "count and keep_ttl need cluster version " +
-                                                      std::to_string(version_of(Feature::kCounts)) +
-                                                      MR_UPGRADE_ADVICE};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

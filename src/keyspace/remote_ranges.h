@@ -30,8 +30,6 @@ inline constexpr std::string_view kResponseExpired = "response_expired";
 
 service::Error idempotency_key_expired_error();
 service::Error add_error(const kv::AddFailure& failure);
-/// The error for a transaction that this cluster version does not allow.
-std::optional<service::Error> upgrade_error(std::string_view command, uint32_t cluster_version);
 
 /// The static text of a reason that another node has named; empty if requests for keys have no
 /// such.
@@ -67,7 +65,7 @@ struct RangeRequest {
     kPin = keys_operation::kPin,
     /// `span`, with `changes` and `options`: one page from the saved rows.
     kChanges = keys_operation::kChanges,
-    /// `part`, for the range of `key`. It needs Feature::kLockFreeReads.
+    /// `part`, for the range of `key`.
     kPart = keys_operation::kPart,
     /// `command`, a kv::FenceCommand, for the keys of `span`. It needs Feature::kWriteFences, and
     /// so does ScanQuery::fence_token.

@@ -78,9 +78,7 @@ admission::Scheduler& Router::scheduler() const {
 
 uint64_t Router::time_for_retries_ms() const { return wall_time_of(clock()).value; }
 
-void Router::start_sweeper(Task on_look) {
-  sweeper_ = std::make_unique<Sweeper>(*ranges_, std::move(on_look));
-}
+void Router::start_sweeper() { sweeper_ = std::make_unique<Sweeper>(*ranges_); }
 
 void Router::serve(NodeId from, const CallPayload& request,
                    Callback<void(Result<CallPayload>)> done, host::PeerPatience patience) {

@@ -165,16 +165,11 @@ class Router {
   void transact(const Caller& caller, const kv::Transaction& transaction,
                 Done<service::WriteAnswer> done);
   /// For a client whose transaction has lost a conflict: reads its keys again, and may first
-  /// reserve them for a commit with Caller::reservation. kUnsupported without
-  /// Feature::kLockFreeReads.
+  /// reserve them for a commit with Caller::reservation.
   void refresh(const Caller& caller, RefreshRequest request, Done<RefreshAnswer> done);
   /// Ends a reservation that no commit has used. It does not wait for the ranges.
   void release(const Caller& caller, uint64_t reservation,
                const std::vector<kv::Selector>& selectors, Done<service::Done> done);
-  /// For a backup: nodes keep a state of each range, and these hold all of a transaction or nothing
-  /// of it. Answers with the ranges in the order of their keys. It fences the ranges, and is
-  /// needed only without Feature::kPins.
-  void cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done);
   /// The locks in the replica of a range on this node or another one. Keys that the caller may
   /// not read are empty.
   void locks(const Caller& caller, GroupId range, NodeId node,
@@ -216,9 +211,9 @@ class Router {
   /// Answers what the router of another node has sent with Peers::ask().
   void serve(NodeId from, const CallPayload& request, Callback<void(Result<CallPayload>)> done,
              host::PeerPatience patience = {});
-  /// From now on this router ends what dead coordinators have left. `on_look` runs a few times per
-  /// second. One router per node, with RouterOptions::transactions.
-  void start_sweeper(Task on_look);
+  /// From now on this router ends what dead coordinators have left. One router per node, with
+  /// RouterOptions::transactions.
+  void start_sweeper();
   /// Ends the requests that pause or wait for other nodes, and refuses later ones.
   void stop();
 

@@ -187,8 +187,6 @@ class KvStateMachine : public StateMachine {
 /// The idempotency keys of one node.
 struct IdempotencyMemory {
   size_t used_bytes = 0;  ///< For their hashes.
-  /// What a node of 0.3.0 would need for those of the last limits::kIdempotencyRecentSeconds.
-  size_t recent_bytes = 0;
   /// What the groups store beyond the number of requests that each keeps in any case.
   uint64_t surplus_bytes = 0;
   uint64_t surplus_bytes_max = UINT64_MAX;  ///< How much of that suits this kind of engine.

@@ -126,11 +126,7 @@ Status check(const Options& options) {
     return wrong("keyspace cannot be combined with state_machines: the node makes its own engine");
   }
   if (options.keyspace) MR_RETURN_IF_ERROR(check_keyspace(*options.keyspace));
-  if (!cluster::is_valid_hold(options.hold_cluster_version)) {
-    return wrong("hold_cluster_version must be 0, or from " +
-                 std::to_string(cluster::kLowestHeldVersion) + " to " +
-                 std::to_string(kNewestClusterVersion));
-  }
+  MR_RETURN_IF_ERROR(cluster::check_hold(options.hold_cluster_version));
   if (options.workers == 0) return wrong("workers must be at least 1");
   if (options.election_ms > kYearMs) return wrong("election_ms must be at most a year");
   if (options.heartbeat_ms <= 0 || options.election_ms / 5 < options.heartbeat_ms ||

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/upgrade_advice.h"
 #include "keyspace/history/feeds.h"
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
@@ -41,14 +40,9 @@ class ConsumedFeed final : public KeyFeed {
                     : options.access),
         stream_(gate, span_, options.checkpoint_ms * env::kMillisecond) {}
 
-  /// `has_own_stream`: the cluster has Feature::kFeedConsumers.
-  Status open(const Keyspace& keys, const KeyFeedOptions& options, bool has_own_stream) {
+  Status open(const Keyspace& keys, const KeyFeedOptions& options) {
     MR_RETURN_IF_ERROR(check_position(span_, options.position));
     const bool is_plain = access_ == KeyFeedAccess::kDefault && !options.progress && !options.idle;
-    if (!is_plain && !has_own_stream) {
-      return {StatusCode::kUnsupported,
-              "these options of a feed need cluster version 6" MR_UPGRADE_ADVICE};
-    }
     if (access_ == KeyFeedAccess::kExclusive || access_ == KeyFeedAccess::kTakeOver) {
       MR_RETURN_IF_ERROR(open_session(options));
     } else if (access_ == KeyFeedAccess::kDefault && options.position.empty()) {
@@ -57,7 +51,6 @@ class ConsumedFeed final : public KeyFeed {
       // A program that was written for 0.4.0 may expect each key of that copy only once.
       if (is_plain) return open_at_new_snapshot(keys);
     }
-    if (!has_own_stream) return stream_.open_at(options.position);
     return stream_.open_feed({name_, session_.number, options.progress, options.idle},
                              options.position);
   }
@@ -173,7 +166,7 @@ Result<std::unique_ptr<KeyFeed>> Keyspace::feed(std::string_view name,
       });
   if (!definition) return definition.status();
   auto consumer = std::make_unique<library::ConsumedFeed>(gate_, *definition, options);
-  MR_RETURN_IF_ERROR(consumer->open(*this, options, definition->compact.has_value()));
+  MR_RETURN_IF_ERROR(consumer->open(*this, options));
   return std::unique_ptr<KeyFeed>(std::move(consumer));
 }
 

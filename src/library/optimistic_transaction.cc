@@ -285,7 +285,7 @@ class Run final : public OptimisticTransaction {
     if (!cluster) return cluster.status();
     given.idempotency_key = random_id();
     kv::Transaction commit = transaction_of(given);
-    if (cluster->has_shared_locks) hide_sums(commit);
+    hide_sums(commit);
     if (before_commit) {
       if (cluster->now == 0) {
         return Status(StatusCode::kUnsupported, "a retry text needs all nodes to be upgraded");

@@ -16,7 +16,7 @@ namespace multiraft::library {
 KeyWatchPosition public_position(const keyspace::WatchPosition& position);
 keyspace::WatchPosition internal_position(const KeyWatchPosition& position);
 
-/// For the stream that a feed has from Feature::kFeedConsumers on.
+/// For the stream of a feed.
 struct FeedSource {
   std::string name;
   uint64_t session = 0;

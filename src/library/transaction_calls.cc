@@ -4,14 +4,11 @@
 
 #include <utility>
 
-#include "base/feature.h"
-
 namespace multiraft::library {
 
 Result<TransactionCalls::ClusterFacts> TransactionCalls::facts() const {
   return route<ClusterFacts>(gate_, kReads, [](keyspace::Router& router, auto done) {
-    done({{ClusterFacts{router.service().cluster().value, router.time_for_retries_ms(),
-                        has_feature(router.peers().cluster_version(), Feature::kSharedLocks)}}});
+    done({{ClusterFacts{router.service().cluster().value, router.time_for_retries_ms()}}});
   });
 }
 

@@ -24,7 +24,6 @@ class TransactionCalls {
   struct ClusterFacts {
     uint64_t id = 0;
     uint64_t now = 0;  ///< See Keyspace::now().
-    bool has_shared_locks = false;
   };
   Result<ClusterFacts> facts() const;
   /// The transaction must be within the limits.

@@ -19,7 +19,6 @@
 #include "service/admitted_write.h"
 #include "service/fence_gate.h"
 #include "service/history/write_holds.h"
-#include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
 #include "service/txn/reservation_gate.h"
 #include "upkeep/expiry_sweeper.h"
@@ -314,7 +313,6 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   context_.on_range_transaction =
       std::bind_front(&upkeep::RangeMeter::see_transaction, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
-  context_.idempotency_memory = std::bind_front(&kv::KvEngine::idempotency_memory, engine_.get());
   context_.has_request_space = [this](GroupId group) {
     return !request_space_.is_any_node_short() ||
            !request_space_.has_short_member(*node_.controller().view(), group);
@@ -328,7 +326,6 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     group.store_refusals = std::reduce(usage->refusals.begin(), usage->refusals.end());
   };
   context_.snapshot_bytes = std::bind_front(&upkeep::PinKeeper::snapshot_bytes, &pin_keeper_);
-  context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);
   request_budgets_ = {budgets.begin(), budgets.end()};
@@ -365,8 +362,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
         *services_[i], *peers_[i], host.executor(i), node_.cluster_clock(), budgets[i], router));
   }
   serves_keys_ = true;
-  host.executor(0).post(
-      [this] { routers_[0]->start_sweeper([this] { context_.kept_views->drop_unused(); }); });
+  host.executor(0).post([this] { routers_[0]->start_sweeper(); });
 }
 
 void KvNode::start_pacing() {
@@ -381,14 +377,11 @@ void KvNode::start_pacing() {
     // node catches up after a restart. Bulk loads then wait for it, but applications do not.
     return PaceExchange::Limit{*limit, /*spares_small_writes=*/!engine_->keeps_up()};
   };
-  hooks.peers = [this, &host] {
+  hooks.peers = [this] {
     std::vector<NodeId> peers;
     const auto view = node_.controller().view();
     for (const registry::NodeRecord& node : view->nodes()) {
-      // Nodes of 0.3.0 and earlier do not know the request.
-      if (node.id != options_.id && host.transport().nodes().versions().has_announced(node.id)) {
-        peers.push_back(node.id);
-      }
+      if (node.id != options_.id) peers.push_back(node.id);
     }
     return peers;
   };
@@ -499,7 +492,6 @@ void KvNode::destroy_host() {
   // Waiting reads hold readers, which must not outlive the engine.
   admission_.reset();
   context_.lock_queues.clear();
-  context_.kept_views.reset();
 }
 
 }  // namespace multiraft::node

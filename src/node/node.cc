@@ -138,15 +138,8 @@ Status Node::open(NodeId id, const std::string& state_dir, bool founds_cluster) 
 Status Node::start(NodeOptions options) {
   // Read it now: from attach() on the identity belongs to the controller.
   const ClusterId cluster = identity_->facts().cluster;
-  const uint32_t version = identity_->facts().cluster_version;
-  const uint32_t hold = options.cluster.hold_cluster_version;
-  if (hold == options.cluster.versions.max && version != 0 && version < hold) {
-    return Status(StatusCode::kInvalidArgument,
-                  "a hold at cluster version " + std::to_string(hold) +
-                      " would make the upgrade final. Set hold_cluster_version to " +
-                      std::to_string(std::max(version, cluster::kLowestHeldVersion)) +
-                      ", or remove it to finalize the upgrade");
-  }
+  MR_RETURN_IF_ERROR(cluster::check_hold(options.cluster.hold_cluster_version,
+                                         identity_->facts().cluster_version));
   // A removed node needs its logs only now, if it has been separated.
   MR_RETURN_IF_ERROR(check_logs(env_.file_system(), *identity_));
   if (identity_->rearm_separation()) {

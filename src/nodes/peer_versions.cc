@@ -9,25 +9,26 @@
 namespace multiraft::nodes {
 
 PeerVersions::PeerVersions(uint32_t cluster_version)
-    : needs_announcement_(cluster_version != 0 && cluster_version < kOldestPeerVersion) {}
+    : is_cluster_old_(cluster_version != 0 && cluster_version < kOldestPeerVersion) {}
 
 void PeerVersions::on_cluster_version(uint32_t cluster_version) {
   if (cluster_version < kOldestPeerVersion) return;
   const MutexLock lock(mutex_);
-  if (std::exchange(needs_announcement_, false)) too_old_.clear();
+  if (std::exchange(is_cluster_old_, false)) too_old_.clear();
 }
 
 Status PeerVersions::admit(NodeId node, uint32_t announced) {
   const MutexLock lock(mutex_);
-  announcing_.erase(node.value);
-  if (announced >= kOldestPeerVersion) announcing_.insert(node.value);
-  if (announced == 0 ? !needs_announcement_ : announced >= kOldestPeerVersion) {
+  if (announced >= kOldestPeerVersion + (is_cluster_old_ ? 1 : 0)) {
     too_old_.erase(node.value);
     return Status::ok();
   }
   too_old_.insert(node.value);
+  const std::string why = announced == kOldestPeerVersion
+                              ? " below cluster version " + std::to_string(kOldestPeerVersion)
+                              : "";
   return {StatusCode::kUnsupported,
-          "node " + to_string(node) + " is too old to take part. " + upgrade_path()};
+          "node " + to_string(node) + " is too old to take part" + why + ". " + upgrade_path()};
 }
 
 bool PeerVersions::is_too_old(NodeId node) const {
@@ -35,14 +36,8 @@ bool PeerVersions::is_too_old(NodeId node) const {
   return too_old_.contains(node.value);
 }
 
-bool PeerVersions::has_announced(NodeId node) const {
-  const MutexLock lock(mutex_);
-  return announcing_.contains(node.value);
-}
-
 void PeerVersions::forget(NodeId node) {
   const MutexLock lock(mutex_);
-  announcing_.erase(node.value);
   too_old_.erase(node.value);
 }
 

@@ -12,9 +12,9 @@
 
 namespace multiraft::nodes {
 
-/// A node announces its newest cluster version in the handshake. Releases up to 0.3.0 announce
-/// none, and their handshakes look alike. Such a node is admitted only if the cluster version shows
-/// that every member supports kOldestPeerVersion.
+/// A node announces its newest cluster version in the handshake, and must support
+/// kOldestPeerVersion. A release that supports no newer one is admitted only once the cluster has
+/// that version, because below it that release would serve clients in ways that this one lacks.
 ///
 /// One per process. Any thread.
 class PeerVersions {
@@ -31,15 +31,12 @@ class PeerVersions {
   Status admit(NodeId node, uint32_t announced);
   /// True if the last handshake with the node was refused.
   bool is_too_old(NodeId node) const;
-  /// True if the node has announced a version in its last handshake, and so is newer than 0.3.0.
-  bool has_announced(NodeId node) const;
   void forget(NodeId node);
 
  private:
   mutable Mutex mutex_;
-  bool needs_announcement_ MR_GUARDED_BY(mutex_);
+  bool is_cluster_old_ MR_GUARDED_BY(mutex_);
   absl::flat_hash_set<uint64_t> too_old_ MR_GUARDED_BY(mutex_);
-  absl::flat_hash_set<uint64_t> announcing_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::nodes

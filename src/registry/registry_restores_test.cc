@@ -37,6 +37,18 @@ TEST_F(RegistryRestores, Command_HasTheDocumentedBytes_AndNeedsVersion4) {
   EXPECT_EQ(version_needed(command), 4u);
 }
 
+TEST_F(RegistryRestores, ClusterThatIsTooOldToServe_MovesTheRangesOfALeavingNode) {
+  const VersionRange old{kFirstClusterVersion, kMinimumServingVersion - 1};
+  testing::Applied apply;
+  apply(testing::bootstrap(1, 1, old));
+  apply(testing::join(2, 1, 1, {}, old));
+  apply(UpdateRestore{Action::kBegin, 10, 0, kFull, {}, 3});
+  apply(UpdateRestore{.action = Action::kAdvance, .run = 10, .position = {2, 5}});
+  EXPECT_TRUE(apply.view().is_placement_held());
+  ASSERT_EQ(apply(MarkNodeLeaving{NodeId(2)}).code, RegistryCode::kOk);
+  EXPECT_FALSE(apply.view().is_placement_held());
+}
+
 TEST_F(RegistryRestores, OnlyTheLatestRun_Proceeds_AndStepsMayBeRetried) {
   for (int i = 0; i < 2; ++i)
     ASSERT_EQ(step({Action::kBegin, 10, 0, kFull, {}, 3}), RegistryCode::kOk);

@@ -64,6 +64,16 @@ RegistryView::RegistryView()
   set_rules({});
 }
 
+bool RegistryView::is_placement_held() const {
+  if (placement_paused_) return true;
+  const RestoreRecord* const restore = unfinished_restore();
+  if (!restore || !restore->is_full() || restore->position.file == 0) return false;
+  // The restore cannot continue before the cluster serves. That may need the removal of a lost
+  // node, whose ranges only placement moves.
+  return cluster_version_ >= kMinimumServingVersion ||
+         std::ranges::count(nodes(), NodeState::kLeaving, &NodeRecord::state) == 0;
+}
+
 bool RegistryView::is_unused() const {
   return has_feature(cluster_version_, Feature::kRisingLoads) && !is_written_ &&
          restorations() == 0;

@@ -92,10 +92,7 @@ class RegistryView {
   bool placement_paused() const { return placement_paused_; }
   /// True if an operator has paused placement, or a full restore is loading keys. Placement would
   /// merge the ranges that are still empty, and move those that are being filled.
-  bool is_placement_held() const {
-    const RestoreRecord* const restore = unfinished_restore();
-    return placement_paused_ || (restore && restore->is_full() && restore->position.file > 0);
-  }
+  bool is_placement_held() const;
 
   const Restores& restores() const { return *restores_; }
   /// The restore that is running or was interrupted; null if there is none.

@@ -25,7 +25,6 @@ struct Member {
   std::optional<uint64_t> lag{};
   std::optional<bool> active{};
   std::optional<std::string> state{};
-  std::optional<std::string> progress{};
 
   static void fields(auto& io, auto& self) {
     io(kNode, "id", self.id);
@@ -40,7 +39,6 @@ struct Member {
     io(kCount, "lag", self.lag, "The number of entries by which the member lags");
     io(kFlag, "active", self.active);
     io(one_of("'probe' 'replicate' 'snapshot'"), "state", self.state);
-    io(one_of("'probe' 'replicate' 'snapshot'"), "progress", self.progress, "The same as state");
   }
 };
 

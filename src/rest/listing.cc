@@ -72,8 +72,7 @@ std::vector<responses::Member> members_response(const std::vector<service::Membe
                     .next = member.next,
                     .lag = member.lag,
                     .active = member.active,
-                    .state = responses::unless_empty(member.progress),
-                    .progress = responses::unless_empty(member.progress)});
+                    .state = responses::unless_empty(member.progress)});
   }
   return list;
 }

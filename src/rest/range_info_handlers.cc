@@ -8,7 +8,6 @@
 #include "api/transaction_body.h"
 #include "base/limits.h"
 #include "keyspace/txn/transactions.h"
-#include "kv/txn/step.h"
 #include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/key_bounds.h"
@@ -121,24 +120,6 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
 
-std::string cut_text(const std::vector<kv::RangeCut>& cuts) {
-  responses::Cut out;
-  for (const kv::RangeCut& cut : cuts)
-    out.ranges.push_back({cut.range.value, cut.view, cut.node.value});
-  return responses::body_text(out);
-}
-
-/// For a cluster that is too old for snapshots.
-void cut_with_fences(keyspace::Router& router, const Caller& caller, http::ExchangePtr request) {
-  router.cut(caller, [exchange = std::move(request)](
-                         const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok())
-      return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
-    send_json(*exchange, cut_text(reply.value()));
-  });
-}
-
 void send_views(Context& context, http::Exchange& exchange, const keyspace::Snapshot& snapshot) {
   std::vector<service::KeyRange> ranges = context.service.ranges().list("", limits::kGroupsMax);
   // The index may lag behind a split or a merge, but the views must cover the keyspace exactly.
@@ -147,12 +128,14 @@ void send_views(Context& context, http::Exchange& exchange, const keyspace::Snap
     ranges[i].end = i + 1 < ranges.size() ? ranges[i + 1].start : "";
   }
   uint64_t view = context.cuts.keep(context.router, snapshot, ranges);
-  std::vector<kv::RangeCut> cuts;
-  cuts.reserve(ranges.size());
+  std::string text = "{\"ranges\":[";
   for (const service::KeyRange& range : ranges) {
-    cuts.push_back({{}, {}, range.id, context.service.node(), view++});
+    if (text.back() != '[') text += ',';
+    api::append_number(text += '{', "id", range.id.value);
+    api::append_number(text += ',', "view", view++);
+    text += ",\"keeper\":" + to_string(context.service.node()) + "}";
   }
-  send_json(exchange, cut_text(cuts));
+  send_json(exchange, text + "]}\n");
 }
 
 /// Programs that use this route do not expect a limit on the rate of cuts. So if holds have used up
@@ -163,9 +146,6 @@ void cut_at_snapshot(Context& context, const Caller& caller, http::ExchangePtr r
                   const keyspace::Routed<keyspace::Snapshot>& reply) mutable {
     if (exchange->is_abandoned()) return;
     if (reply.is_ok()) return send_views(context, *exchange, reply.value());
-    if (reply.error().code == StatusCode::kUnsupported) {
-      return cut_with_fences(context.router, caller, std::move(exchange));
-    }
     if (reply.error().reason != service::kTooManyHolds || pauses_left == 0) {
       return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
     }

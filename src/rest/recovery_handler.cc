@@ -149,9 +149,10 @@ void renew_cut(Call& call) {
       call.context.cuts.renew(call.context.router, call.path.group, view.number)) {
     return send_no_content(*call.exchange);
   }
-  const auto error = call.context.admin.renew_cut(call.caller, call.path.group, view);
-  if (!error) return send_no_content(*call.exchange);
-  if (!forward_if_elsewhere(call.exchange, *error)) send_error(*call.exchange, *error);
+  const service::Error error =
+      service::authorize(call.caller, auth::Role::kBackup)
+          .value_or(call.context.admin.view_missing(call.path.group, view.node));
+  if (!forward_if_elsewhere(call.exchange, error)) send_error(*call.exchange, error);
 }
 
 void load_backup(Call& call) {

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/mutex.h"
+#include "cluster/lifecycle/version_hold.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/process.h"
 #include "server/heap_trimmer.h"
@@ -18,6 +19,7 @@
 #include "server/server.h"
 #include "server/start_warnings.h"
 #include "state_dir/init_marker.h"
+#include "state_dir/node_identity.h"
 
 namespace multiraft::server {
 namespace {
@@ -165,6 +167,18 @@ void note_unchecked_stores(const ServerOptions& options, env::FileSystem& fs) {
               "contains a CA of ca.crt, tls.crt or client-ca.crt; see docs/security.md"}});
 }
 
+/// A check cannot tell whether the other nodes run, so an old cluster without a hold only gets a
+/// warning. A node file that cannot be read is left to the start, which explains the problem.
+Status check_cluster_version(const ServerOptions& options, env::FileSystem& fs) {
+  const uint32_t version = state_dir::saved_cluster_version(fs, options.state_dir);
+  MR_RETURN_IF_ERROR(cluster::check_hold(options.hold_cluster_version, version));
+  if (version != 0 && version < kOldestPeerVersion) {
+    log_event(Severity::kWarn, "the cluster is too old for a rolling upgrade",
+              {{"cluster_version", std::to_string(version)}, {"detail", upgrade_path()}});
+  }
+  return Status::ok();
+}
+
 /// The flags were checked already.
 int check_configuration(const CommandLine& line, env::Environment& env) {
   const ServerOptions& options = line.options;
@@ -172,7 +186,8 @@ int check_configuration(const CommandLine& line, env::Environment& env) {
   log_start_warnings(line);
   const auto security =
       security::NodeSecurity::create(env, security_options(options, env::open_files_max()));
-  Status read = check_reach(options, env);
+  Status read = check_cluster_version(options, env.file_system());
+  if (read) read = check_reach(options, env);
   if (read) read = security->start();
   // start() has logged the conflicts.
   const bool is_valid = read && security->conflicts().empty();

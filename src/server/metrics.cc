@@ -96,8 +96,6 @@ void add_disk(const host::HostStats& h, Families& f) {
           seconds(h.engine_stalled_ns));
   f.gauge("multiraft_log_waits_for_space",
           "1 while there is no disk space for the next log segment", h.log.no_space ? 1 : 0);
-  f.gauge("multiraft_log_waits_for_room", "The same as multiraft_log_waits_for_space",
-          h.log.no_space ? 1 : 0);
 }
 
 void add_log(const log::LogStats& l, Families& f) {
@@ -107,8 +105,6 @@ void add_log(const log::LogStats& l, Families& f) {
   f.counter("multiraft_log_syncs_total", "Synced writes of the log", l.syncs);
   f.histogram("multiraft_log_sync_duration_seconds", "Time of a synced write of the log",
               l.sync_latency);
-  f.counter("multiraft_log_sync_seconds_total", "Time spent in synced writes of the log",
-            seconds(static_cast<int64_t>(l.sync_latency.sum_ns())));
   f.gauge("multiraft_log_sync_seconds_max", "Longest synced write", seconds(l.sync_ns_max));
   f.gauge("multiraft_log_segments", "Segments of the log", l.segments);
   f.counter("multiraft_log_segments_recycled_total", "Log segments reused", l.segments_recycled);

@@ -452,11 +452,8 @@ Status check(ServerOptions& o) {
   MR_RETURN_IF_ERROR(read_known_nodes(o));
   o.initial_group = GroupId(absl::GetFlag(FLAGS_initial_group_id));
   o.hold_cluster_version = absl::GetFlag(FLAGS_hold_cluster_version);
-  if (!cluster::is_valid_hold(o.hold_cluster_version)) {
-    return usage("-hold_cluster_version must be 0, or from " +
-                 std::to_string(cluster::kLowestHeldVersion) + " to " +
-                 std::to_string(kNewestClusterVersion) +
-                 ": use the cluster version that multiraftctl cluster status prints");
+  if (const Status held = cluster::check_hold(o.hold_cluster_version); !held) {
+    return usage("-" + held.message());
   }
   const uint32_t heartbeat_ms = absl::GetFlag(FLAGS_heartbeat_ms);
   const uint32_t election_ms = absl::GetFlag(FLAGS_election_ms);

@@ -101,7 +101,7 @@ TEST_F(Options, ValueOfTheWrongType_IsRefusedWithTheExpectedForm) {
 TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
   const std::vector<const char*> bad[] = {{"-id=0"},
                                           {"-id=4294967295"},
-                                          {"-hold_cluster_version=2"},
+                                          {"-hold_cluster_version=5"},
                                           {"-hold_cluster_version=99"},
                                           {"-workers=65"},
                                           {"-heartbeat_ms=0"},
@@ -245,7 +245,7 @@ TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
     ASSERT_FALSE(line) << name;
     EXPECT_THAT(line.status().message(), testing::HasSubstr("to MULTIRAFT_HOLD_CLUSTER_VERSION"));
     SetUp();
-    EXPECT_TRUE(parse({"-state_dir=/x", "-id=7", "-hold_cluster_version=5"})) << name;
+    EXPECT_TRUE(parse({"-state_dir=/x", "-id=7", "-hold_cluster_version=6"})) << name;
   }
 }
 

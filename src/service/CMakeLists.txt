@@ -5,7 +5,7 @@ mr_module(service
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          health/backup_health.h
          service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
-         txn/kept_views.h txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
+         txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
          txn/waste_shares.h
          history/range_history.h history/write_holds.h
@@ -21,7 +21,7 @@ mr_module(service
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc
           txn/queued_command.cc txn/refutation.cc
-          txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
+          txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           fence_gate.cc
           loss_gate.cc
           forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
@@ -39,7 +39,7 @@ mr_test(health_test
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc txn/shared_queue_test.cc
   DEPS mr_service mr_kv_testing mr_env_sim)
 
-mr_test(kept_views_test SOURCES txn/kept_views_test.cc history/write_holds_test.cc
+mr_test(write_holds_test SOURCES history/write_holds_test.cc
   DEPS mr_service mr_env_sim)
 
 mr_test(admitted_write_test SOURCES admitted_write_test.cc DEPS mr_service mr_host_testing)

@@ -121,7 +121,7 @@ struct BackupAnswer {
   GroupId group = {};
 };
 
-/// A state that a node has kept at a cut (keyspace::Router::cut()).
+/// Which state of a group a backup gets. Views are those of rest::SnapshotCuts.
 struct KeptView {
   NodeId node;
   uint64_t number = 0;  ///< 0: none.
@@ -172,7 +172,7 @@ class Administration {
   virtual void list_feeds(Callback<void(FeedList)> done) = 0;
 
   /// The records of backups, by name. Followers decide by them which one is active, so this fails
-  /// unless the read is linearizable. kUnsupported below Feature::kBackups.
+  /// unless the read is linearizable.
   virtual void list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) = 0;
 
   /// The write fences, by a linearizable read. Fails with fences_upgrade_error().
@@ -218,12 +218,12 @@ class Administration {
                              Callback<void(Reply<SnapshotAnswer>)> done) = 0;
   /// From this node's replica, also of group 0. `wake`: of the GroupBackup. kOverloaded while this
   /// worker sends as many as it may.
-  /// With a `view` it sends that state instead of the present one, and only once.
+  /// A `view` with a number is one that the caller has not found, so it gets view_missing().
   virtual void backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                       Callback<void(Reply<BackupAnswer>)> done) = 0;
-  /// Keeps `view`, and the other states of its cut on this node, from expiring. Returns the error
-  /// that backup() would give if the state is on another node or gone.
-  virtual std::optional<Error> renew_cut(const Caller& caller, GroupId group, KeptView view) = 0;
+  /// The error for a view of a cut that this node does not have. It names the keeper if that is
+  /// another node.
+  virtual Error view_missing(GroupId group, NodeId keeper) const = 0;
   /// Recovers the groups that have lost their majority for good, or plans it.
   virtual void recover(const Caller& caller, RecoveryRequest request,
                        Callback<void(Reply<RecoveryAnswer>)> done) = 0;

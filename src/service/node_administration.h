@@ -45,7 +45,7 @@ class NodeAdministration final : public Administration {
                      Callback<void(Reply<SnapshotAnswer>)> done) override;
   void backup(const Caller& caller, GroupId group, KeptView view, Task wake,
               Callback<void(Reply<BackupAnswer>)> done) override;
-  std::optional<Error> renew_cut(const Caller& caller, GroupId group, KeptView view) override;
+  Error view_missing(GroupId group, NodeId keeper) const override;
   void recover(const Caller& caller, RecoveryRequest request,
                Callback<void(Reply<RecoveryAnswer>)> done) override;
   void rebuild_registry(const Caller& caller, bool dry_run,
@@ -71,7 +71,6 @@ class NodeAdministration final : public Administration {
   std::optional<Error> check_backup_limit() const;
   void check_stop_with(StopRequest request, nodes::FreshReports reports,
                        Callback<void(Reply<StopVerdict>)> done);
-  Error view_missing(GroupId group, NodeId keeper) const;
   /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
   void refresh_registry(Task task);
   /// The same for a caller that must not take an outdated registry for the current one.

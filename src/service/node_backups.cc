@@ -14,7 +14,6 @@
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
-#include "service/txn/kept_views.h"
 #include "service/txn/lock_wait.h"
 
 namespace multiraft::service {
@@ -81,13 +80,6 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
           {{keeper, record->api_address}}};
 }
 
-std::optional<Error> NodeAdministration::renew_cut(const Caller& caller, GroupId group,
-                                                   KeptView view) {
-  if (Refusal refused = authorize(caller, auth::Role::kBackup)) return refused;
-  if (view.node == context_.node && context_.kept_views->renew(group, view.number)) return {};
-  return view_missing(group, view.node);
-}
-
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kBackup)) return done({*refused});
@@ -105,16 +97,10 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
                                   StatusCode::kConflict);
   }
   if (Refusal refused = check_backup_limit()) return done({*refused});
-  std::unique_ptr<SnapshotReader> kept;
-  if (view.number != 0) {
-    if (view.node == context_.node) kept = context_.kept_views->take(group, view.number);
-    if (!kept) return done({view_missing(group, view.node)});
-  }
+  if (view.number != 0) return done({view_missing(group, view.node)});
   auto read = [this, caller, group, view, place = backups_, wake = std::move(wake),
-               kept = std::move(kept),
                done = std::move(done)](const host::ReadPermit& permit) mutable {
-    Result<std::unique_ptr<SnapshotReader>> reader = std::move(kept);
-    if (*reader == nullptr) reader = state_for_backup(group, view.snapshot, permit);
+    Result<std::unique_ptr<SnapshotReader>> reader = state_for_backup(group, view.snapshot, permit);
     // The registry here may not know the restore yet.
     if (reader && permit.state_machine != nullptr && restore_mark_of(group, permit).run) {
       auto retry = [this, caller, group, view, wake = std::move(wake),

@@ -28,7 +28,6 @@
 
 namespace multiraft::service {
 
-class KeptViews;
 class LockQueue;
 class ReservationGate;
 class WriteHolds;
@@ -70,10 +69,6 @@ struct NodeServiceContext {
       [](GroupId, const kv::Transaction&) {};
   /// Whether a range refuses to grow until it is split. Any thread.
   std::function<bool(GroupId)> is_range_full = [](GroupId) { return false; };
-  /// Any thread.
-  std::function<kv::IdempotencyMemory()> idempotency_memory = [] {
-    return kv::IdempotencyMemory();
-  };
   /// Whether all members of the group have space for kv::Stamp::keeps_long. Any thread.
   std::function<bool(GroupId)> has_request_space = [](GroupId) { return true; };
   /// Adds what the replica here knows about a store. Any thread.
@@ -82,7 +77,6 @@ struct NodeServiceContext {
   std::function<uint64_t(uint64_t)> snapshot_bytes = [](uint64_t) { return uint64_t{0}; };
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
   std::shared_ptr<ReservationGate> reservation_gate;
-  std::shared_ptr<KeptViews> kept_views;
   std::shared_ptr<WriteHolds> holds;  ///< The host's WriteGate. Null: the node makes no cuts.
   std::atomic<bool> ready{false};     ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
@@ -196,8 +190,6 @@ class NodeService final : public Service, RangeHistory, PartReader {
   void read_in_turn(const Account& account, GroupId range, Selectors keys, Effort effort,
                     Fetch fetch, Callback<void(Reply<T>)> done);
   Error at_leader(GroupId range, NodeId leader) const;
-  /// Follows the reply to a kCut.
-  void keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> reply, WriteDone done);
 
   /// `done` is called on the thread of the group's worker.
   void permit(const host::Patience& patience, GroupId group, const ReadOptions& options,

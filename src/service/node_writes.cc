@@ -33,24 +33,6 @@ Error range_too_large(GroupId range) {
   return error;
 }
 
-/// Members that run 0.3.0 keep all idempotency keys in memory, and report how much they have for
-/// them. They are assumed to apply about as many writes as this node.
-bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId group) {
-  const size_t needed_bytes = context.idempotency_memory().recent_bytes;
-  // Less than this is no more than the keys that a group keeps in any case.
-  if (needed_bytes < limits::kMiB) return false;
-  const auto view = context.controller->view();
-  // 0.3.0 cannot take part in a cluster that has this feature.
-  if (has_feature(view->cluster_version(), Feature::kInlineResponses)) return false;
-  const registry::GroupRecord* const record = view->group(group);
-  return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
-           const auto entry = context.reports->find(member.replica.node());
-           const uint64_t ample_bytes =
-               entry != nullptr ? entry->report.idempotency_ample_bytes : 0;
-           return ample_bytes != 0 && needed_bytes > ample_bytes;
-         });
-}
-
 /// Writes into the stamp how many requests the group keeps, so that all replicas decide alike. The
 /// router has already set the usual flags of a plain write, which is therefore not copied.
 SharedBytes with_retention(const NodeServiceContext& context, GroupId group, SharedBytes command) {
@@ -62,16 +44,8 @@ SharedBytes with_retention(const NodeServiceContext& context, GroupId group, Sha
     stamp.keeps_long = context.has_request_space(group);
     stamp.resumes = stamp.fingerprint != 0 && !stamp.only_looks_up;
     if (!stamp.keeps_long) MR_COVERAGE("service: a member lacks space for remembered requests");
-  } else if (is_short_of_idempotency_memory(context, group)) {
-    stamp.saves_memory = true;
   }
   return stamp == *given ? std::move(command) : kv::with_stamp(command, stamp);
-}
-
-/// The cluster version that the command's sender has seen, although this node may not have.
-uint32_t version_of_sender(const SharedBytes& command) {
-  const bool keeps_long = kv::stamp_of(command).value_or(kv::Stamp()).keeps_long;
-  return keeps_long ? version_of(Feature::kLongRetention) : kMinimumServingVersion;
 }
 
 /// A stopping node proposes nothing, but its transactions hold locks until their last step. The
@@ -109,8 +83,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
   const bool has_router_stamp = kv::is_stamped(command) && !kv::is_load(command.view());
-  const uint32_t certain = has_router_stamp ? version_of_sender(command) : kMinimumServingVersion;
-  if (const uint32_t needed = kv::version_needed(command.view()); needed > certain) {
+  if (const uint32_t needed = kv::version_needed(command.view()); needed > kMinimumServingVersion) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done(
           {Error{StatusCode::kUnsupported, "this needs cluster version " + std::to_string(needed) +
@@ -152,10 +125,9 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
                          caller.reservation);
   }
   if (step == kv::Step::Kind::kCut) {
-    const uint64_t cut = kv::decode_step(command).value_or(kv::Step()).coordinator.attempt;
-    done = [this, group, cut, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-      keep_view(group, cut, std::move(reply), std::move(done));
-    };
+    // A node of 0.5.0 sends this step while it believes that the cluster version is below 5.
+    return done({Error{StatusCode::kUnsupported,
+                       "this node makes cuts only from snapshots. " + upgrade_path()}});
   }
   propose(caller.account, group, std::move(command), std::move(done));
 }

@@ -56,6 +56,13 @@ Status refused(StatusCode code, const std::string& what, const Status& cause) {
 
 }  // namespace
 
+uint32_t saved_cluster_version(env::FileSystem& fs, const std::string& state_dir) {
+  const auto bytes = fs.read_file(state_dir + "/node");
+  if (!bytes) return 0;
+  const Result<SavedIdentity> facts = decode_facts(*bytes);
+  return facts ? facts->cluster_version : 0;
+}
+
 Status make_durable_directory(env::FileSystem& fs, std::string path) {
   while (path.size() > 1 && path.back() == '/') path.pop_back();
   auto exists = fs.exists(path);

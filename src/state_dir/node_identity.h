@@ -55,6 +55,10 @@ std::string encode_facts(const SavedIdentity& facts);
 /// the file.
 Result<SavedIdentity> decode_facts(std::string_view bytes);
 
+/// SavedIdentity::cluster_version of a directory that another process may be using. It is 0 if the
+/// directory has no node file that this release can read.
+uint32_t saved_cluster_version(env::FileSystem& fs, const std::string& state_dir);
+
 /// Creates the directory and its parents durably. Otherwise a power loss could remove the whole
 /// state, including the identity.
 Status make_durable_directory(env::FileSystem& fs, std::string path);

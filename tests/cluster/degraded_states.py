@@ -119,14 +119,14 @@ class Site:
 
         eventually(is_reached, what, 120)
 
-    def greet_as_second(self, after_hello: bytes = b"") -> tuple[Any, Any]:
+    def greet_as_second(self, version: int = 6) -> tuple[Any, Any]:
         """Replaces node 2 with a connection to node 3. Returns it and the reply to its hello."""
         self.second.kill()
         identity = (self.second.state_dir / "node").read_bytes()
         cluster, _, *uuid = struct.unpack_from("<4Q", identity, 13)
-        hello = raft_wire.hello(raft_wire.MESSAGES, cluster, 2, 3, state=uuid, boot_count=2)
+        hello = raft_wire.hello(raft_wire.MESSAGES, cluster, 2, 3, state=uuid, boot_count=2, version=0)
         # Its log must not seem to have lost anything, so it ends far ahead. No address follows.
-        payload = hello[20:-8] + struct.pack("<IQI", 1, 1 << 40, 0) + after_hello
+        payload = hello[20:-8] + struct.pack("<IQII", 1, 1 << 40, 0, version)
         peer = self.stack.enter_context(raft_wire.RaftConnection(self.tested.raft_port))
         peer.socket = showing(self.company.node_pair()).wrap_socket(peer.socket)
         peer.socket.sendall(raft_wire.frame(raft_wire.HELLO, payload))
@@ -185,7 +185,7 @@ def state(*other_codes: str) -> Callable[[Callable[[Site], None]], Callable[[Sit
 @state()
 def nodes_too_old(site: Site) -> None:
     site.start()
-    _, reply = site.greet_as_second(struct.pack("<I", 2))
+    _, reply = site.greet_as_second(version=5)
     assert b"too old" in reply
 
 
@@ -216,7 +216,7 @@ def nodes_drained(site: Site) -> None:
 
 @state()
 def version_held(site: Site) -> None:
-    site.start("-hold_cluster_version=5")
+    site.start("-hold_cluster_version=6")
 
 
 @state()

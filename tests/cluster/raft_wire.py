@@ -33,12 +33,13 @@ def frame(kind, payload):
     return head + struct.pack("<II", head_sum, crc32c(payload, head_sum)) + payload
 
 
-def hello(kind, cluster, node, to=0, worker=0, workers=1, state=(0, 0), boot_count=0):
+def hello(kind, cluster, node, to=0, worker=0, workers=1, state=(0, 0), boot_count=0, version=6):
+    """Releases up to 0.3.0 announce no cluster version, which is `version` 0."""
     fixed = struct.pack(
         "<BBHHHHHIQQQQQQQI",
         *(kind, 0, 0, worker, workers, 1, 1, 0, cluster, node, 12345, to, *state, boot_count, 0),
     )
-    return frame(HELLO, fixed + struct.pack("<I", 0))
+    return frame(HELLO, fixed + struct.pack("<I", 0) + (struct.pack("<I", version) if version else b""))
 
 
 def request(kind, group, payload):

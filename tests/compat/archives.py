@@ -38,7 +38,7 @@ RECIPES = (
     Recipe("memory-killed", "memory", killed=True),
     Recipe("three-nodes", "rocksdb", killed=True, nodes=3),
 )
-HELD = Recipe("version-held", "rocksdb", killed=True, flags=("-hold_cluster_version=5",))
+HELD = Recipe("version-held", "rocksdb", killed=True, flags=("-hold_cluster_version=6",))
 
 
 def start(nodes: list[Node], date: datetime.datetime) -> None:

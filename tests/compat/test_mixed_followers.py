@@ -3,15 +3,13 @@
 import pathlib
 import subprocess
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 from contents import get_json
 from following import QUICKLY, Location
 from harness import BIN, STEADY, Cluster, Node, eventually
-from old_release import OLD, needs_old_release, old_version
+from old_release import OLD, needs_old_release
 from packing import recording_cluster
-from test_backup import ctl
 from test_continuous_backup import keys_of, put
 
 pytestmark = needs_old_release
@@ -19,8 +17,6 @@ pytestmark = needs_old_release
 
 @pytest.fixture
 def node(cluster: Cluster) -> Node:
-    if old_version() < (0, 4, 0):
-        pytest.skip("this test needs a release with feeds")
     cluster.flags += STEADY
     old: Node = cluster.add(1)
     old.bin = OLD
@@ -84,28 +80,3 @@ def test_Location_IsContinuedWithoutANewBase(
             target = fresh.add(1).start().wait_ready()
             location.run(target, "restore", "--yes", "--at", point)
             assert keys_of(target) == keys
-
-
-def test_Record_HasItsDetailsOnlyAfterTheLastNodeIsUpgraded(
-        node: Node, cluster: Cluster, location: Location) -> None:
-    if old_version() > (0, 4, 0):
-        pytest.skip("this test needs a release whose records of backups have no details")
-    new = cluster.add(2, node).start().wait_ready()
-    location.follow([new])
-    location.next_point(new)
-
-    def record() -> dict[str, Any]:
-        return dict(get_json(new, "/v1/backups")["backups"][0])
-
-    eventually(lambda: "restore_point" in record(), "the newest point is recorded")
-    assert not record()["detailed"]
-    for asked in (node, new):
-        assert "upgrade all nodes" in ctl(asked, "backup", "now", status=5)
-        assert "newest restore point" in ctl(asked, "backup", "status")
-        location.run(asked, "verify")
-    assert "too old for this request" in ctl(node, "snapshot", "list", status=2)
-    upgrade(node)
-    eventually(lambda: "oldest_point" in record() and record().get("location_id"),
-               "the follower converts its location, and reports the details", 90)
-    ctl(new, "backup", "now", "--wait")
-    assert record()["problems"] == []

@@ -98,14 +98,11 @@ class Trial:
             timeout=90))
         self.writes = Writes(self.db)
         stack.callback(self.writes.stop)
-        self.consumer: BankConsumer | None = None
-        self.location: Location | None = None
-        if old_version() >= (0, 4, 0):
-            self.consumer = BankConsumer(self.nodes)
-            stack.callback(self.consumer.stop)
-            self.location = stack.enter_context(Location(
-                cluster.folder / "backup", cluster.folder, ["--security-dir", self.security.path]))
-            self.replace_follower(OLD)
+        self.consumer = BankConsumer(self.nodes)
+        stack.callback(self.consumer.stop)
+        self.location = stack.enter_context(Location(
+            cluster.folder / "backup", cluster.folder, ["--security-dir", self.security.path]))
+        self.replace_follower(OLD)
 
     def ctl(self, *words: str) -> str:
         endpoints = ",".join(node.url for node in self.nodes)
@@ -143,8 +140,6 @@ class Trial:
         self.bank.wait_transfers(1)
 
     def replace_follower(self, binaries: pathlib.Path) -> None:
-        if not self.location:
-            return
         for follower in self.location.followers[-1:]:
             assert follower.poll() is None
             follower.terminate()
@@ -161,9 +156,8 @@ class Trial:
         merge(self.first, f"{name}/2")
         self.db.group(1).put("stage", name)
         self.ctl("user", "set", name, "monitor")
-        if self.consumer:
-            self.db.snapshot(prefix=f"{name}/").detach()
-            self.db.batch([multiraft.Op.put(f"{name}/{n}", "w") for n in range(30, 50)])
+        self.db.snapshot(prefix=f"{name}/").detach()
+        self.db.batch([multiraft.Op.put(f"{name}/{n}", "w") for n in range(30, 50)])
 
     def save_states(self) -> None:
         """Writes table files and snapshots. The requests of one node share a flush."""
@@ -175,7 +169,6 @@ class Trial:
 
     def wait_saved(self) -> str:
         """Returns a restore point that has all acknowledged writes, also those of the groups."""
-        assert self.location
         sets = self.first.state_dir.parent / "backup/groups"
         begun = set(sets.glob("*"))
         # The first new set may have read the groups before it got its directory.
@@ -185,7 +178,6 @@ class Trial:
 
     @contextlib.contextmanager
     def restored(self, point: str, binaries: pathlib.Path) -> Iterator[Node]:
-        assert self.location
         with recording_cluster() as fresh:
             fresh.security, fresh.security_mode = self.security, "strict"
             target = fresh.add(1)
@@ -209,8 +201,6 @@ def skip_if_nothing_can_be_held() -> None:
 
 @pytest.fixture
 def trial(cluster: Cluster) -> Iterator[Trial]:
-    if old_version() < (0, 3, 0):
-        pytest.skip("this test needs a release from which a rolling upgrade can start")
     skip_if_nothing_can_be_held()
     with contextlib.ExitStack() as stack:
         yield Trial(cluster, stack)
@@ -227,7 +217,7 @@ def test_HeldUpgrade_IsUndone_Repeated_AndFinalized_WithoutAFailedWrite(trial: T
     trial.replace_follower(BIN)
     trial.change_state("held")
     trial.save_states()
-    point = trial.wait_saved() if trial.location else ""
+    point = trial.wait_saved()
     written = read_items(one, SHARDED, prefix="held/")
     assert trial.versions() == {held}
 
@@ -237,11 +227,10 @@ def test_HeldUpgrade_IsUndone_Repeated_AndFinalized_WithoutAFailedWrite(trial: T
     trial.restart(one, OLD)
     trial.replace_follower(OLD)
     assert read_items(one, SHARDED, prefix="held/") == written
-    if trial.location:
-        trial.location.run(one, "verify")
-        with trial.restored(point, OLD) as target:
-            assert values_of(read_items(target, SHARDED, prefix="held/")) == values_of(written)
-            assert values_of(read_items(target, group_space(1))) == {"stage": "held"}
+    trial.location.run(one, "verify")
+    with trial.restored(point, OLD) as target:
+        assert values_of(read_items(target, SHARDED, prefix="held/")) == values_of(written)
+        assert values_of(read_items(target, group_space(1))) == {"stage": "held"}
     trial.change_state("undone")
 
     # One node is enough for the hold, so the setting can be forgotten on the others.
@@ -263,8 +252,6 @@ def test_HeldUpgrade_IsUndone_Repeated_AndFinalized_WithoutAFailedWrite(trial: T
     trial.writes.check(two)
     trial.bank.close()
     compare_replicas(nodes)
-    if not trial.location or not trial.consumer:
-        return
     accounts = values_of(read_items(one, SHARDED, prefix="bank/"))
     trial.consumer.wait_for(accounts)
     assert trial.consumer.checkpoint[1] == accounts
@@ -286,8 +273,7 @@ def test_NodeOfThisRelease_JoinsAnOldCluster_WithAHold_AndWithoutAnInitialGroup(
     old = cluster.add(1)
     old.bin = OLD
     held = get_json(old.start().wait_ready(), "/v1/cluster")["cluster_version"]
-    # The old leader refuses a hold below its version at first.
-    new = cluster.add(2, old, ["-initial_group_id=0", "-hold_cluster_version=4"]).start()
+    new = cluster.add(2, old, ["-initial_group_id=0", f"-hold_cluster_version={held}"]).start()
     cluster.wait_voters(1, [1, 2])
     assert old.stop() == 0
     old.bin = BIN
@@ -307,8 +293,6 @@ def test_OldNode_JoinsAClusterThatWasCreatedWithAHold(cluster: Cluster) -> None:
 
 def test_LocationThatThisReleaseBegins_IsContinuedByTheOldOne(
         cluster: Cluster, tmp_path: pathlib.Path) -> None:
-    if old_version() < (0, 4, 0):
-        pytest.skip("this test needs a release with feeds")
     node = cluster.add(1, flags=[f"-hold_cluster_version={old_cluster_version()}"])
     node.start().wait_ready()
     with Location(tmp_path / "backup", tmp_path) as location:

@@ -12,18 +12,19 @@ from archives import wait_newest_version
 from contents import get_json, group_space, read_items
 from expected import Expected
 from first_release import OLD_RECIPES
-from harness import BIN, ROOT, Cluster, Node, eventually
-from old_release import OLD, needs_old_release, old_version
+from harness import BIN, ROOT, Cluster, Node, eventually, run_to_exit
+from old_release import OLD, needs_old_release
 from packing import EXPECTED, TESTDATA, unpack
 from raft_wire import MESSAGES, RaftConnection
 from security import Directory
 from stores import Store, Tenant, b64, etcd_host
 
 UNSUPPORTED = 16
-UPGRADE_PATH = "first upgrade all nodes to 0.3.0"
+UPGRADE_PATH = "first upgrade all nodes to 0.5.0"
+HOLD = "MULTIRAFT_HOLD_CLUSTER_VERSION"
 FLAGS = ["-election_ms=1000"]
 IMPATIENT = {"Multiraft-Leader-Wait": "0"}
-VERSIONS = {"b6a4667": 2, "85f7587": 3}
+VERSIONS = {"b6a4667": 2, "85f7587": 3, "4b7b4aa": 4, "5abda7d": 5}
 # Each of these would give a client data, or would add some.
 CLOSED = [
     ("PUT", "/1"),
@@ -107,7 +108,7 @@ def check_closed(node: Node, awaited: str) -> None:
     unready = node.request("GET", "/readyz")
     assert unready.status == 503 and awaited in unready.text()
     assert get_json(node, "/v1/health")["status"] == "unavailable"
-    assert node.metric("multiraft_cluster_version") == version_of(node) < 4
+    assert node.metric("multiraft_cluster_version") == version_of(node) < 6
     assert "cluster version" in ctl(node, "cluster", "status")
     assert node.raft_address in ctl(node, "node", "list")
     node.wait_logged(awaited)
@@ -125,7 +126,8 @@ def test_DeadNode_IsNamedAndRemoved_AndThenAllDataIsServed(cluster: Cluster, rel
     cluster_id, _, high, low, _, boots = struct.unpack_from("<QQQQIQ", identity, 13)
     with RaftConnection(first.raft_port) as connection:  # It sends the handshake of that release.
         reply = connection.greet(
-            MESSAGES, cluster_id, dead.id, to=first.id, state=(high, low), boot_count=boots + 1
+            MESSAGES, cluster_id, dead.id, to=first.id, state=(high, low), boot_count=boots + 1,
+            version=5 if release == "5abda7d" else 0,
         )
     assert reply["code"] == UNSUPPORTED
     assert "node 3 is too old" in reply["text"] and UPGRADE_PATH in reply["text"]
@@ -209,10 +211,8 @@ def test_Requests_WaitForTheLastNode_AndARestartNeedsNoRegistry(cluster: Cluster
 
 @needs_old_release
 def test_SecureCluster_AdmitsItsUsers_AndItsStoreKeepsItsLeases(cluster: Cluster) -> None:
-    """The old release serves at version 3, and so can add a user and a store."""
-    if old_version() > (0, 4, 0):
-        pytest.skip("needs a release that serves below cluster version 4")
-    add_recorded_nodes(cluster, "85f7587")
+    """The old release serves at version 4, and so can add a user and a store."""
+    add_recorded_nodes(cluster, "4b7b4aa")
     first, second, last = cluster
     cluster.security = Directory(cluster.folder / "security", OLD)
     for node in cluster:
@@ -244,38 +244,47 @@ def test_SecureCluster_AdmitsItsUsers_AndItsStoreKeepsItsLeases(cluster: Cluster
     eventually(lambda: store.get("held") is None, "the lease expires")
 
 
+@pytest.mark.smoke
+@pytest.mark.parametrize("hold", ["5", "6"])
+def test_HeldClusterOfTheLastRelease_IsRefusedWithTheRemedy(cluster: Cluster, hold: str) -> None:
+    unpack(TESTDATA / "fd1ecbc" / "version-held.tar.xz", cluster.folder)
+    node = cluster.add(1, flags=FLAGS)
+    for check in (["-check_config"], []):
+        status, said = run_to_exit([*node.command()[1:], *check], {HOLD: hold})
+        assert status != 0 and UPGRADE_PATH in said
+    status, said = run_to_exit([*node.command()[1:], "-check_config"], {HOLD: "0"})
+    assert status == 0 and UPGRADE_PATH in said
+    start(node)
+    Expected.load(cluster.folder / EXPECTED).check(node)
+
+
 @needs_old_release
-def test_NewNodeAmongOldOnes_StaysOut_UntilItTakesTheUpgradePath(cluster: Cluster) -> None:
-    """At cluster version 3, the old release has the handshake and the join of 0.2.0."""
-    if old_version() != (0, 3, 0):
-        pytest.skip("needs a release that announces no cluster version: 0.3.0")
-    expected = add_recorded_nodes(cluster, "85f7587")
-    first, second, upgraded = cluster
-    first.bin = second.bin = OLD
-    start(first, second)
-    upgraded.start()
-    for node in (upgraded, first):
-        node.wait_logged(UPGRADE_PATH)
+def test_NewNodeInAHeldCluster_StaysOut_UntilItTakesTheUpgradePath(cluster: Cluster) -> None:
+    for number in (1, 2, 3):
+        cluster.add(number, cluster.nodes.get(1), FLAGS).bin = OLD
+    cluster[1].env[HOLD] = "5"
+    holder, other, upgraded = cluster.start_added()
+    holder.write(1, "key", "value")
+
+    def restart(node: Node, binaries: Any) -> Node:
+        assert node.stop() == 0
+        node.bin = binaries
+        return node.start()
+
+    restart(upgraded, BIN).wait_logged(UPGRADE_PATH)
     eventually(
         lambda: upgraded.is_listening() and UPGRADE_PATH in problem(upgraded, "nodes_too_old"),
         "health",
     )
+    other.write(1, "key", "later")
+    assert version_of(other) == 5
 
-    joiner = cluster.add(4, join=first, flags=FLAGS).start()
-    assert joiner.wait_exit() == 4
-    joiner.wait_logged(UPGRADE_PATH)
-    assert [node["id"] for node in get_json(first, "/v1/nodes")["nodes"]] == [1, 2, 3]
-    expected.check(first)
-    assert version_of(first) == 3
-
-    assert upgraded.stop() == 0
-    upgraded.bin = OLD
-    start(upgraded)
-    upgraded.wait_logged("the cluster works with version 4")
-    assert upgraded.stop() == 0
-    upgraded.bin = BIN
-    start(upgraded)
-    expected.check(upgraded)
+    restart(upgraded, OLD).wait_ready()
+    del holder.env[HOLD]
+    restart(holder, OLD).wait_ready()
+    upgraded.wait_logged("the cluster works with version 6")
+    restart(upgraded, BIN).wait_ready()
+    assert upgraded.read(1, "key").body == b"later\n"
     assert not problem(upgraded, "nodes_too_old")
 
 

@@ -17,8 +17,8 @@ pytestmark = needs_old_release
 
 @pytest.fixture
 def machines(request: Any) -> Iterator[Any]:
-    if not (0, 3, 0) <= old_version() < (0, 6, 0):
-        pytest.skip("this release needs no such steps, or has no rolling upgrade")
+    if old_version() >= (0, 6, 0):
+        pytest.skip("this release needs no such steps")
     failed_before = request.session.testsfailed
     with Network(3) as network:
         made = Cluster(light=True, network=network)

@@ -3,7 +3,7 @@
 import subprocess
 
 from harness import BIN, PORTS, eventually
-from old_release import OLD, needs_old_release, old_version
+from old_release import OLD, needs_old_release
 from snapshot_formats import format_of_file
 from stores import Store, add_node
 
@@ -20,15 +20,14 @@ def test_ExistingStore_KeepsItsFormat_AndTheOldClientSavesNewStores(cluster, tmp
     node.bin = BIN
     node.start().wait_ready()
     other = {"id": 9, "members": [1], "etcd": {"port": PORTS.take(), "snapshot_format": "etcd"}}
-    eventually(lambda: node.ask("POST", "/v1/groups", other).status < 300, "cluster version 4")
+    eventually(lambda: node.ask("POST", "/v1/groups", other).status < 300, "another store")
 
     def old_ctl(*words):
         subprocess.run([OLD / "multiraftctl", "--endpoints", node.url, *words], check=True)
 
     copy = Store(cluster, 8, PORTS.take(), [1])
     store.wait().etcdctl("snapshot", "save", tmp_path / "store.db")
-    default_format = "multiraft" if old_version() < (0, 3, 0) else "etcd"
-    assert format_of_file((tmp_path / "store.db").read_bytes()) == default_format
+    assert format_of_file((tmp_path / "store.db").read_bytes()) == "etcd"
     old_ctl("group", "restore", "8", "1", tmp_path / "store.db", "--etcd-port", str(copy.port))
     assert copy.wait().get("k") == b"v"
     old_ctl("backup", "save", tmp_path / "backup")

@@ -10,22 +10,19 @@ HEADER = (ROOT / "src/base/cluster_version.h").read_text()
 VERSIONS = {int(number): name for number, name in re.findall(r'\{(\d+), "([^"]+)"\}', HEADER)}
 LIST = (ROOT / "src/base/feature.h").read_text()
 FEATURES = {name: int(number) for name, number in re.findall(r"^  (k\w+) = (\d+),", LIST, re.M)}
-# Only this code runs below the minimum version for serving, or talks to a server that does.
+# Only this code runs below the minimum version for serving.
 BELOW_MINIMUM = (
     # State machines and their formats replay old logs.
     "registry/",
     "kv/",
     "legacy/",
     # These bring an old cluster to the minimum, if necessary by removals and recoveries.
-    "cluster/lifecycle/",
-    "cluster/ranges/range_keeper.cc",
-    "cluster/recovery/",
+    "cluster/",
     "service/node_service.cc",
-    "upkeep/state_comparer.cc",
-    # multiraftctl also works with the servers of earlier releases.
-    "backup/",
-    "cli/",
-    "backup/agent/",
+    # Background work does not wait for the serving gate, and neither do its writes.
+    "upkeep/",
+    "keyspace/txn/forgets.cc",
+    "service/node_writes.cc",
 )
 
 pytestmark = pytest.mark.smoke

@@ -8,7 +8,6 @@
 #include "backup/agent/times.h"
 #include "backup/answers.h"
 #include "base/cluster_version.h"
-#include "base/feature.h"
 #include "base/utf8.h"
 #include "client/problem.h"
 #include "responses/backups.h"

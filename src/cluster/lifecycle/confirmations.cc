@@ -15,7 +15,6 @@
 namespace multiraft::cluster {
 namespace {
 
-constexpr int64_t kOldNodePollNs = 50 * env::kMillisecond;
 /// Includes the time that a node takes to notice the end of its lease, and the drift of its clock.
 constexpr auto kLeaseSeconds = static_cast<uint32_t>(kRegistryLeaseNs / env::kSecond) + 2;
 
@@ -27,42 +26,20 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
 
   void start(TrustLink& link, int64_t wait_ns) {
     const auto self = shared_from_this();
-    wait_ns_ = wait_ns;
     context_.after(wait_ns, [self] { self->finish(); });
     const uint32_t worker = context_.host.worker_of(registry::kRegistryGroup);
     for (const NodeId node : registered_nodes(*context_.view())) {
       // A restore adds thousands of users and revocations, and must not wait for each of them.
       if (node == context_.self || context_.host.is_silent(worker, node)) continue;
       ++missing_;
-      ask_node(context_, node, EnforcementCheck{}, wait_ns, [self, node](const auto& response) {
-        if (response.status().code() == StatusCode::kInvalidArgument) return self->ask_old(node);
-        self->record(node, response);
-      });
+      ask_node(context_, node, EnforcementCheck{}, wait_ns,
+               [self, node](const auto& response) { self->record(node, response); });
     }
     link.check_enforcement(
         [self](const Result<Silences>& response) { self->record(self->context_.self, response); });
   }
 
  private:
-  /// A node of 0.3.0 or earlier does not know the check, but reports the version of its registry.
-  void ask_old(NodeId node) {
-    context_.read_barrier([self = shared_from_this(), node](const Status& status) {
-      if (!status) return self->record(node, status);
-      self->await_version(node, self->context_.view()->version());
-    });
-  }
-
-  void await_version(NodeId node, LogIndex version) {
-    if (!done_) return;
-    ask_node(context_, node, MembersQuery{}, wait_ns_,
-             [self = shared_from_this(), node, version](const Result<Members>& members) {
-               if (!members) return self->record(node, members.status());
-               if (members->version >= version) return self->record(node, Silences());
-               self->context_.after(kOldNodePollNs,
-                                    [self, node, version] { self->await_version(node, version); });
-             });
-  }
-
   void record(NodeId node, const Result<Silences>& response) {
     if (response) confirmed_.emplace(node, *response);
     if (TrustLink::is_refusing_users(response.status())) refusing_.insert(node);
@@ -115,8 +92,7 @@ class ConfirmationRound : public std::enable_shared_from_this<ConfirmationRound>
 
   NodeContext& context_;
   Callback<void(Unconfirmed)> done_;  ///< Null once the round has ended.
-  int64_t wait_ns_ = 0;
-  size_t missing_ = 1;  ///< Includes this node.
+  size_t missing_ = 1;                ///< Includes this node.
   std::map<NodeId, Silences> confirmed_;
   std::set<NodeId> refusing_;
 };

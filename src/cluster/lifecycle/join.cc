@@ -221,7 +221,7 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
 }
 
 /// This is the rule of nodes::PeerVersions, which would refuse the node's connections once it was a
-/// member. Releases that announce no version in the handshake do not use versions_for_join().
+/// member. In versions_for_join(), only a newer release names this version as its lowest.
 bool JoinServer::is_too_old(const VersionRange& versions, uint32_t cluster_version) const {
   if (versions.max < oldest_peer_version_) return true;
   const bool is_old_cluster = cluster_version != 0 && cluster_version < oldest_peer_version_;
@@ -316,19 +316,16 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
   command.keeps_majorities =
       !replaces.empty() && may_be_unmounted(request) &&
       has_feature(context_.view()->cluster_version(), Feature::kSafeReplacements);
-  context_.propose(command, [this, version_max = request.versions.max,
-                             answer = std::move(answer)](const Outcome& outcome) mutable {
+  context_.propose(command, [this, answer = std::move(answer)](const Outcome& outcome) mutable {
     if (!outcome) return answer(try_again_later(outcome.status().message()));
-    if (outcome->code == registry::RegistryCode::kOk)
-      return answer(accepted(*outcome, version_max));
+    if (outcome->code == registry::RegistryCode::kOk) return answer(accepted(*outcome));
     if (outcome->code == registry::RegistryCode::kStaleDecision)
       return answer(try_again_later(outcome->text));
     answer(join_refusal(outcome->text));
   });
 }
 
-JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome,
-                                uint32_t version_max) const {
+JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome) const {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   JoinAnswer answer;
   answer.kind = JoinAnswer::Kind::kAccepted;
@@ -338,7 +335,6 @@ JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome,
   for (const registry::NodeRecord& node : view->nodes()) {
     answer.nodes.push_back({node.id, node.raft_address, node.uuid});
   }
-  if (!has_feature(version_max, Feature::kCheckedCallers)) return answer;
   // The registry does not know which of the keys that an admin has revoked belong to nodes.
   for (const registry::Revocation& each : view->keys()->revoked) {
     answer.revoked_keys.push_back(each.fingerprint);

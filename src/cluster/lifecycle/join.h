@@ -76,7 +76,7 @@ class JoinServer {
                      Answer answer);
   void check_address(const JoinRequest& request, Answer answer);
   void enter(const JoinRequest& request, StateDirId replaces, Answer answer);
-  JoinAnswer accepted(const registry::RegistryOutcome& outcome, uint32_t version_max) const;
+  JoinAnswer accepted(const registry::RegistryOutcome& outcome) const;
 
   NodeContext& context_;
   const uint32_t oldest_peer_version_;

@@ -76,12 +76,6 @@ void Registration::bootstrap() {
   command.api_address = options_.api_address;
   command.initial_group = options_.initial_group;
   command.versions = versions_under_hold(options_.versions, options_.hold_cluster_version, 0);
-  if (!command.initial_group && !has_feature(command.versions.max, Feature::kNoInitialGroup)) {
-    context_.log(raft::LogLevel::kWarn, "the cluster starts with group 1, because version " +
-                                            std::to_string(command.versions.max) +
-                                            " needs an initial group. You can delete that group");
-    command.initial_group = registry::kDefaultGroup;
-  }
   context_.propose(command, [this](const Outcome& outcome) {
     bootstrapping_ = false;
     if (outcome && outcome->code == registry::RegistryCode::kInvalid) {

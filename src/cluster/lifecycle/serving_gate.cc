@@ -45,8 +45,8 @@ VersionWait explain_version_wait(const registry::RegistryView& view, uint32_t mi
   // A node registers its release through group 0. Without a leader there, the list also has nodes
   // that run this release already, so the command must not name one that could be pasted.
   return {summary,
-          "Start all nodes with this release. If one is permanently lost, start the others, and "
-          "then remove it",
+          "Start all nodes with this release, and without a hold of the cluster version. If one is "
+          "permanently lost, start the others, and then remove it",
           "multiraftctl node remove NODE"};
 }
 

@@ -6,16 +6,13 @@
 #include <cstdint>
 
 #include "base/version_range.h"
+#include "multiraft/status.h"
 
 namespace multiraft::cluster {
 
-/// Below this, no release is left to which a node could be downgraded.
-inline constexpr uint32_t kLowestHeldVersion = kOldestPeerVersion;
-
-/// 0 holds nothing.
-constexpr bool is_valid_hold(uint32_t hold) {
-  return hold == 0 || (hold >= kLowestHeldVersion && hold <= kNewestClusterVersion);
-}
+/// A hold of 0 holds nothing. `cluster_version` is that of the node file, or 0 if it is not known.
+/// The message of an error begins with the name of the setting.
+Status check_hold(uint32_t hold, uint32_t cluster_version = 0);
 
 /// What a node with this hold registers. `cluster_version` is supported, or 0 if it is not known
 /// yet. A hold that the cluster has passed keeps it where it is.

@@ -32,7 +32,9 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   options.split_pause_ms = to_ms(kSplitPauseRounds * timing.election_ns);
   options.incoming_bytes_per_s = given.move_bytes_per_s;
   options.split_ops_per_s = given.split_ops_per_s;
-  options.merge = given.merges;
+  // Below that version, placement may have to work during a restore. See is_placement_held().
+  options.merge = given.merges &&
+                  (view.cluster_version() >= kMinimumServingVersion || !view.unfinished_restore());
   options.merge_after_ms = to_ms(given.merge_after_ns);
   // Even a partial restore, which does not hold placement, may be about to fill the empty ranges.
   options.merge_tiny = given.merges_tiny && !view.unfinished_restore();

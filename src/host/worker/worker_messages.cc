@@ -140,10 +140,6 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
   auto answer = [this, watch = lifetime_.watch(), from,
                  request_id = request.id](WriteResult result) {
     if (watch.ended()) return;
-    // Nodes of 0.3.0 and earlier would take the cost for a part of the data.
-    if (result.cost > 0 && !node_.transport->nodes().versions().has_announced(from.node)) {
-      result.cost = 0;
-    }
     if (result.result.data.size() >= limits::kFrameBytesMax - limits::kMiB) {
       // The answer would be dropped, and the other node would wait for it in vain.
       result.status = {StatusCode::kUnknownOutcome,

@@ -91,13 +91,10 @@ TEST(CutPace, Limits_FollowTheRoundTrip) {
   EXPECT_EQ(pace.limits_for({}).hold_ns, CutPace::kFirstHoldNs);
 }
 
-TEST(CutPace, LongestLimits_FitIntoTheMessagesOfTheClusterVersion) {
+TEST(CutPace, LongestLimits_FitIntoTheMessages) {
   CutPace pace;
   pace.note_round_trip(60 * env::kSecond);
-  EXPECT_EQ(pace.limits_for({true, true, 99, true}).drain_ns, kWinningStageNsMax);
-  const CutLimits older = pace.limits_for({true, true, 99, /*has_winning_cuts=*/false});
-  EXPECT_EQ(std::max(older.hold_ns, older.drain_ns), kHoldNsMax);
-  EXPECT_EQ(older.grace_ns, 0);
+  EXPECT_EQ(pace.limits_for({true, true, 99}).drain_ns, kWinningStageNsMax);
 }
 
 TEST(CutPace, Snapshot_EndsTransactionsOnlyAfterDrainsHaveRunOut_EvenThoseOfOtherRequests) {

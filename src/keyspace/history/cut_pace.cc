@@ -30,9 +30,6 @@ CutLimits CutPace::limits_for(const Demand& demand) const {
       std::max(demand.may_hold_long ? kHoldNsMax : kUserHoldNsMax, 8 * trip_ns);
   CutLimits limits{.hold_ns = std::min(first_ns << doublings, hold_ns_max)};
   limits.drain_ns = std::max(limits.hold_ns, 6 * trip_ns);
-  if (!demand.has_winning_cuts) {
-    return {std::min(limits.hold_ns, kHoldNsMax), std::min(limits.drain_ns, kHoldNsMax), 0};
-  }
   if (demand.ends_transactions || short_drains_ >= kPatientDrains) {
     static_assert(16 * kRoundTripNsMax <= kWinningStageNsMax);
     limits.grace_ns = std::max(kGraceNsMin, 2 * trip_ns);

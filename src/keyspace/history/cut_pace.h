@@ -27,7 +27,6 @@ class CutPace {
     bool ends_transactions = false;  ///< Already in its first attempt.
     bool may_hold_long = false;
     int failures = 0;
-    bool has_winning_cuts = true;  ///< The cluster has Feature::kWinningCuts.
   };
   CutLimits limits_for(const Demand& demand) const;
 

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/txn/questions.h"
 
@@ -45,17 +44,13 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
  public:
   CutAttempt(Cuts& cuts, const std::string& tenant, std::shared_ptr<CutPlan> plan,
              Router::Done<Cut> done)
-      : cuts_(cuts),
-        ranges_(cuts.ranges),
-        plan_(std::move(plan)),
-        done_(std::move(done)),
-        has_winning_cuts_(has_feature(ranges_.peers.cluster_version(), Feature::kWinningCuts)) {
+      : cuts_(cuts), ranges_(cuts.ranges), plan_(std::move(plan)), done_(std::move(done)) {
     request_.attempt = ranges_.new_number();
     request_.start = plan_->start;
     request_.end = plan_->end;
     request_.tenant = tenant;
     request_.is_checkpoint = plan_->is_checkpoint;
-    request_.is_backup = plan_->is_backup && has_winning_cuts_;
+    request_.is_backup = plan_->is_backup;
   }
 
   /// Nothing is held before every range is known to have a leader.
@@ -126,8 +121,7 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     }
     limits_ = cuts_.pace.limits_for({.ends_transactions = plan_->is_checkpoint || plan_->is_backup,
                                      .may_hold_long = plan_->may_hold_long || plan_->is_backup,
-                                     .failures = plan_->failures,
-                                     .has_winning_cuts = has_winning_cuts_});
+                                     .failures = plan_->failures});
     if (std::ranges::none_of(leaders_, &Leader::is_held)) return check();
     hold(has_locks ? Stage::kDrain : Stage::kHold);
   }
@@ -299,7 +293,6 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   RangeCaller& ranges_;
   const std::shared_ptr<CutPlan> plan_;
   Router::Done<Cut> done_;
-  const bool has_winning_cuts_;
   CutLimits limits_;
   service::CutRequest request_;
   RangesByNode replicas_;

@@ -180,8 +180,6 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
 
  private:
   void decide() {
-    if (service::Refusal refused = consumers_upgrade_error(ranges_.peers))
-      return done_({{*refused}});
     if (!feed_.is_current) return done_({{outdated_feeds_error()}});
     const FeedConsumer& known = feed_.record.consumer;
     if (opening_.instance != 0 && opening_.instance == known.instance && !feed_.health.is_lost) {
@@ -276,7 +274,7 @@ void claim_feed(RangeCaller& ranges, const Caller& caller, const registry::FeedR
   FeedConsumer wanted = feed.consumer;
   const bool is_named = session.number != 0 && session.consumer == wanted.reader;
   if (wanted.owner <= kUnnamedConsumer) wanted.owner = is_named ? wanted.reader : kUnnamedConsumer;
-  if (wanted == feed.consumer || consumers_upgrade_error(ranges.peers)) return done(std::nullopt);
+  if (wanted == feed.consumer) return done(std::nullopt);
   if (!is_named) {
     // Such a consumer is not fenced anyway, and must keep working while the registry is
     // unavailable.
@@ -315,8 +313,7 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
     const FoundFeed& feed = found.value();
     const registry::FeedRecord& record = feed.record;
     if (reading.from.empty()) reading.from = {{record.start, kv::Revision(kUncopied)}};
-    service::Refusal refused = consumers_upgrade_error(ranges.peers);
-    if (!refused) refused = check_position(record, reading.from);
+    service::Refusal refused = check_position(record, reading.from);
     if (!refused && reading.session != 0) refused = check_session(feed, {reading.session});
     if (!refused && feed.is_current && feed.health.is_lost) refused = lost_feed_error(feed);
     if (refused) return done({{*refused}});

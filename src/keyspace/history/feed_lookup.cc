@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "base/feature.h"
-#include "base/upgrade_advice.h"
 #include "keyspace/history/feeds.h"
 #include "keyspace/history/pin_calls.h"
 
@@ -13,15 +11,6 @@ service::Error outdated_feeds_error() {
   return {StatusCode::kUnavailable,
           "this node cannot read the registry (group 0), so it may not know the current feed of "
           "this name; try again, or try another node"};
-}
-
-service::Refusal consumers_upgrade_error(const Peers& peers) {
-  if (has_feature(peers.cluster_version(), Feature::kFeedConsumers)) return std::nullopt;
-  return service::Error{
-      StatusCode::kUnsupported,
-      "compact feeds, and opening or reading a feed by its name, need cluster version " +
-          std::to_string(version_of(Feature::kFeedConsumers)) + ", and the cluster is at " +
-          std::to_string(peers.cluster_version()) + MR_UPGRADE_ADVICE};
 }
 
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,
@@ -44,7 +33,6 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
   if (!caller.user) {
     if (service::Refusal refused = service::authorize(caller, role)) return done({{*refused}});
   }
-  if (service::Refusal refused = pins_upgrade_error(ranges.peers)) return done({{*refused}});
   ranges.service.administration().list_feeds(
       [caller, role, name = std::move(name),
        done = std::move(done)](const service::FeedList& list) mutable {

@@ -24,8 +24,6 @@ inline FeedSpan feed_span_of(const registry::FeedRecord& feed) {
 }
 
 service::Error outdated_feeds_error();
-/// Set below Feature::kFeedConsumers.
-service::Refusal consumers_upgrade_error(const Peers& peers);
 
 /// The feed's own user needs no role.
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/feature.h"
 #include "base/span.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/pin_calls.h"
@@ -100,7 +99,6 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
   /// In the middle of a backlog, the keys of one range have different revisions. The last parts
   /// stay apart, because the earlier ones have been read, and have similar revisions.
   std::vector<kv::Pin> parts_within(const service::RangeReport& range) const {
-    const bool may_divide = has_feature(ranges_.peers.cluster_version(), Feature::kCompactFeeds);
     std::vector<kv::Pin> parts;
     for (auto at = std::prev(position_.upper_bound(range.start));
          at != position_.end() && span_of(range).ends_after(at->first); ++at) {
@@ -109,7 +107,7 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
       if (!parts.empty()) parts.back().end = at->first;
       parts.push_back(pin_of({feed_.number, std::max(at->first, range.start), range.end}));
       parts.back().revision = revision;
-      if (parts.size() <= (may_divide ? kAcknowledgedPartsMax : 1)) continue;
+      if (parts.size() <= kAcknowledgedPartsMax) continue;
       parts[1].start = std::move(parts[0].start);
       parts[1].revision = std::min(parts[0].revision, parts[1].revision);
       parts.erase(parts.begin());

@@ -15,16 +15,15 @@
 namespace multiraft::keyspace {
 namespace {
 
-FeedDefinition definition_of(const RangeCaller& ranges, const registry::FeedRecord& feed) {
+FeedDefinition definition_of(const registry::FeedRecord& feed) {
   FeedDefinition definition{feed.name, feed.start, feed.end, feed.user};
-  if (!consumers_upgrade_error(ranges.peers)) definition.compact = feed.is_compact;
+  definition.compact = feed.is_compact;
   return definition;
 }
 
-FeedStatus feed_status_of(const RangeCaller& ranges, const registry::FeedRecord& feed,
-                          const service::FeedHealth& health) {
-  return {definition_of(ranges, feed), health.is_lost, health.history_bytes,  health.lag_seconds,
-          feed.consumer.owner != 0,    health.loss,    feed.open_restart != 0};
+FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedHealth& health) {
+  return {definition_of(feed),      health.is_lost, health.history_bytes,  health.lag_seconds,
+          feed.consumer.owner != 0, health.loss,    feed.open_restart != 0};
 }
 
 service::Error compact_feed_conflict(const std::string& name) {
@@ -33,14 +32,13 @@ service::Error compact_feed_conflict(const std::string& name) {
                                      "another name, or delete it first"};
 }
 
-service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& caller,
-                                     std::string_view name) {
+service::Refusal check_feed_operator(const Caller& caller, std::string_view name) {
   service::Refusal refused =
       service::authorize(caller, service::role_for_feed(caller, name, auth::Role::kOperator));
   if (refused && service::is_backup_user(caller)) {
     refused->detail = "the name of the feed does not begin with \"backup-\", so " + refused->detail;
   }
-  return refused ? refused : pins_upgrade_error(ranges.peers);
+  return refused;
 }
 
 service::Error unfinished_feed_error(service::Error cause) {
@@ -59,7 +57,7 @@ service::Error unfinished_feed_error(service::Error cause) {
 
 void pin_created_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                       Router::Done<FeedStatus> done) {
-  FeedStatus status = feed_status_of(ranges, feed.record, feed.health);
+  FeedStatus status = feed_status_of(feed.record, feed.health);
   status.is_lost = false;
   pin_feed(ranges, caller, feed_span_of(feed.record),
            [&ranges, caller, number = feed.record.number, status = std::move(status),
@@ -109,7 +107,7 @@ std::string_view explain_loss(nodes::FeedLoss loss) {
 
 // The record comes before the pins, because leaders drop the pins of a number without a record.
 void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done<FeedStatus> done) {
-  if (service::Refusal refused = check_feed_operator(ranges_, caller, definition.name)) {
+  if (service::Refusal refused = check_feed_operator(caller, definition.name)) {
     return done({{*refused}});
   }
   registry::FeedRecord wanted{std::move(definition.name), 0, std::move(definition.start),
@@ -119,10 +117,6 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
   }
   const registry::PutFeed command{
       wanted.name, wanted.start, wanted.end, wanted.user, 0, definition.compact.value_or(false)};
-  if (command.makes_compact) {
-    if (service::Refusal refused = consumers_upgrade_error(ranges_.peers))
-      return done({{*refused}});
-  }
   const bool refuses_compact = definition.compact == false;
   const auto known = ranges_.service.administration().known_feeds();
   if (const auto* feed = registry::find_feed(*known, command.name);
@@ -151,7 +145,7 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
 // The leaders drop the pins when they find the record gone (upkeep/pins). So a deletion does not
 // wait for any range, and cannot be left half done.
 void Feeds::remove(const Caller& caller, std::string name, Router::Done<service::Done> done) {
-  if (service::Refusal refused = check_feed_operator(ranges_, caller, name)) {
+  if (service::Refusal refused = check_feed_operator(caller, name)) {
     return done({{*refused}});
   }
   name.resize(std::min(name.size(), registry::kFeedNameBytesMax + 1));
@@ -177,7 +171,7 @@ void Feeds::list(const Caller& caller, Router::Done<std::vector<FeedStatus>> don
         for (size_t i = 0; i < list.feeds->size(); ++i) {
           const registry::FeedRecord& feed = (*list.feeds)[i];
           if (authorize_for_feed(caller, feed, auth::Role::kMonitor)) continue;
-          visible.push_back(feed_status_of(ranges, feed, list.health.at(i)));
+          visible.push_back(feed_status_of(feed, list.health.at(i)));
         }
         done({{std::move(visible)}});
       });
@@ -187,7 +181,7 @@ void Feeds::status(const Caller& caller, std::string name, Router::Done<FeedStat
   look_up_feed(ranges_, caller, std::move(name), auth::Role::kMonitor,
                [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
                  if (!feed.is_ok()) return done({{feed.error()}});
-                 done({{feed_status_of(ranges, feed.value().record, feed.value().health)}});
+                 done({{feed_status_of(feed.value().record, feed.value().health)}});
                });
 }
 
@@ -196,7 +190,7 @@ void Feeds::definition(const Caller& caller, std::string name, Router::Done<Feed
       ranges_, caller, std::move(name),
       [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
         if (!feed.is_ok()) return done({{feed.error()}});
-        done({{definition_of(ranges, feed.value().record)}});
+        done({{definition_of(feed.value().record)}});
       });
 }
 

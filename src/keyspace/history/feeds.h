@@ -2,9 +2,8 @@
 // Change feeds: named spans of the sharded keyspace whose changes are kept until their consumer has
 // acknowledged them (history/README.md). Its stream is a watch with checkpoints.
 //
-// Each Router has one Feeds, with the router's rules for threads, callbacks and callers. Below
-// Feature::kPins, the list is empty and the other calls fail with kUnsupported. The role `backup`
-// allows every call for the feeds whose names begin with "backup-".
+// Each Router has one Feeds, with the router's rules for threads, callbacks and callers. The
+// role `backup` allows every call for the feeds whose names begin with "backup-".
 
 #include <cstdint>
 #include <memory>

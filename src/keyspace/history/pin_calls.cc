@@ -2,19 +2,9 @@
 
 #include <utility>
 
-#include "base/feature.h"
-#include "base/upgrade_advice.h"
 #include "keyspace/span_commands.h"
 
 namespace multiraft::keyspace {
-std::optional<service::Error> pins_upgrade_error(const Peers& peers) {
-  if (has_feature(peers.cluster_version(), Feature::kPins)) return std::nullopt;
-  return service::Error{StatusCode::kUnsupported,
-                        "snapshots, feeds and checkpoints need cluster version " +
-                            std::to_string(version_of(Feature::kPins)) +
-                            ", and the cluster is at " + std::to_string(peers.cluster_version()) +
-                            MR_UPGRADE_ADVICE};
-}
 
 std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& directory,
                                            const kv::PinCommand& command) {

@@ -10,9 +10,6 @@
 
 namespace multiraft::keyspace {
 
-/// The error for a cluster whose version is below Feature::kPins.
-std::optional<service::Error> pins_upgrade_error(const Peers& peers);
-
 /// One command for each range that has keys of its pin, as far as this node knows.
 std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& directory,
                                            const kv::PinCommand& command);

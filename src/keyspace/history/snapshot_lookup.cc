@@ -6,9 +6,7 @@
 #include <utility>
 
 #include "auth/user_table.h"
-#include "base/feature.h"
 #include "base/span.h"
-#include "base/upgrade_advice.h"
 #include "keyspace/history/snapshot_census.h"
 #include "keyspace/history/snapshots.h"
 #include "keyspace/span_walk.h"
@@ -20,15 +18,6 @@ namespace {
 
 /// Each may hold a page from every node.
 constexpr size_t kListingsMax = 4;
-
-service::Refusal lookup_upgrade_error(const Peers& peers) {
-  if (has_feature(peers.cluster_version(), Feature::kListedSnapshots)) return std::nullopt;
-  return service::Error{StatusCode::kUnsupported,
-                        "listing and opening snapshots needs cluster version " +
-                            std::to_string(version_of(Feature::kListedSnapshots)) +
-                            ", and the cluster is at " + std::to_string(peers.cluster_version()) +
-                            MR_UPGRADE_ADVICE};
-}
 
 class SnapshotFinder : public std::enable_shared_from_this<SnapshotFinder> {
  public:
@@ -132,7 +121,6 @@ SnapshotPage snapshot_page_of(Census census, size_t limit, const auth::UserTable
 void Snapshots::find(const Caller& caller, const SnapshotId& id, Router::Done<Snapshot> done) {
   const auth::Interval keys{auth::Role::kReader, id.start, id.end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
-  if (auto refused = lookup_upgrade_error(ranges_.peers)) return done({{*refused}});
   std::make_shared<SnapshotFinder>(ranges_, caller, id, std::move(done))->ask();
 }
 
@@ -141,7 +129,6 @@ void Snapshots::list(const Caller& caller, uint64_t from, size_t limit,
   const auth::Role role =
       service::is_backup_user(caller) ? auth::Role::kBackup : auth::Role::kMonitor;
   if (auto refused = service::authorize(caller, role)) return done({{*refused}});
-  if (auto refused = lookup_upgrade_error(ranges_.peers)) return done({{*refused}});
   if (listings_ >= kListingsMax) {
     return done({{service::Error{StatusCode::kOverloaded,
                                  "too many lists of snapshots are being made: try again"}}});

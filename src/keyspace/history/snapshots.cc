@@ -43,20 +43,20 @@ service::Refusal check_ttl(uint32_t seconds) {
                             std::to_string(kSnapshotTtlSecondsMax) + " seconds"};
 }
 
-service::Refusal check_owner(const Peers& peers, const Caller& caller, const SnapshotId& id) {
+service::Refusal check_owner(const Caller& caller, const SnapshotId& id) {
   service::Refusal refused = service::authorize(caller, auth::Role::kOperator);
   if (refused && id.owner != 0 && id.owner == service::snapshot_owner_of(caller)) {
     // Anybody can make up an id, and must not reach the logs of other keys with it.
     const auth::Interval keys{auth::Role::kReader, id.start, id.end};
     refused = service::authorize(caller, kFirstRangeGroup, keys);
   }
-  return refused ? refused : pins_upgrade_error(peers);
+  return refused;
 }
 
-service::Refusal check_read(const Peers& peers, const Caller& caller, const SnapshotId& id,
-                            const auth::Interval& keys, bool is_inside) {
+service::Refusal check_read(const Caller& caller, const SnapshotId& id, const auth::Interval& keys,
+                            bool is_inside) {
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return refused;
-  if (is_inside && id.number != 0) return pins_upgrade_error(peers);
+  if (is_inside && id.number != 0) return std::nullopt;
   return service::Error{StatusCode::kInvalidArgument,
                         "the snapshot does not contain all of these keys: read only keys of its "
                         "span, or create a snapshot that contains them",
@@ -64,9 +64,8 @@ service::Refusal check_read(const Peers& peers, const Caller& caller, const Snap
                         kOutsideSnapshot};
 }
 
-std::optional<kv::SnapshotFacts> new_snapshot_facts(RangeCaller& ranges, const Caller& caller,
-                                                    uint32_t ttl_seconds, bool is_backup) {
-  if (!has_feature(ranges.peers.cluster_version(), Feature::kListedSnapshots)) return std::nullopt;
+kv::SnapshotFacts new_snapshot_facts(RangeCaller& ranges, const Caller& caller,
+                                     uint32_t ttl_seconds, bool is_backup) {
   kv::SnapshotFacts facts{wall_time_of(ranges.clock), ttl_seconds, 0, 0, is_backup};
   if (caller.user && caller.user->name != auth::kAdminName) {
     facts.creator = kv::pin_owner_of(caller.user->name);
@@ -200,7 +199,6 @@ void Snapshots::create(const Caller& caller, std::string start, std::string end,
                        uint32_t ttl_seconds, Router::Done<Snapshot> done, bool claims_backup) {
   const auth::Interval keys{auth::Role::kReader, start, end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
-  if (auto refused = pins_upgrade_error(ranges_.peers)) return done({{*refused}});
   if (auto refused = check_ttl(ttl_seconds)) return done({{*refused}});
   if (Span(start, end).is_empty() ||
       std::max(start.size(), end.size()) > limits::kKeyBytesMax + 1) {
@@ -238,7 +236,7 @@ void Snapshots::begin_next(const Subject& subject) {
 
 void Snapshots::renew(const Caller& caller, const SnapshotId& id, uint32_t ttl_seconds,
                       Router::Done<service::Done> done) {
-  if (auto refused = check_owner(ranges_.peers, caller, id)) return done({{*refused}});
+  if (auto refused = check_owner(caller, id)) return done({{*refused}});
   if (auto refused = check_ttl(ttl_seconds)) return done({{*refused}});
   send_to_span(ranges_, caller,
                {PinAction::kRenew, pin_of(id, time_after(ranges_.clock, ttl_seconds))},
@@ -247,7 +245,7 @@ void Snapshots::renew(const Caller& caller, const SnapshotId& id, uint32_t ttl_s
 
 void Snapshots::release(const Caller& caller, const SnapshotId& id,
                         Router::Done<service::Done> done) {
-  if (auto refused = check_owner(ranges_.peers, caller, id)) return done({{*refused}});
+  if (auto refused = check_owner(caller, id)) return done({{*refused}});
   send_to_span(ranges_, caller, {PinAction::kDrop, pin_of(id)},
                as_snapshot_result(std::move(done)));
 }
@@ -255,7 +253,7 @@ void Snapshots::release(const Caller& caller, const SnapshotId& id,
 void Snapshots::read(const Caller& caller, const SnapshotId& id, std::string key,
                      Router::Done<service::ReadAnswer> done) {
   const auto keys = auth::Interval::key(auth::Role::kReader, key);
-  if (auto refused = check_read(ranges_.peers, caller, id, keys, pin_of(id).contains(key))) {
+  if (auto refused = check_read(caller, id, keys, pin_of(id).contains(key))) {
     return done({{*refused}});
   }
   RangeRequest request{.kind = RangeRequest::Kind::kRead, .key = std::move(key)};
@@ -274,7 +272,7 @@ void Snapshots::scan(const Caller& caller, const SnapshotId& id, service::ScanQu
                      Router::Done<service::ScanAnswer> done) {
   const bool is_inside = span_of(id).covers(span_of(query));
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
-  if (auto refused = check_read(ranges_.peers, caller, id, keys, is_inside)) {
+  if (auto refused = check_read(caller, id, keys, is_inside)) {
     return done({{*refused}});
   }
   service::ReadOptions options;

@@ -1,8 +1,7 @@
 #pragma once
 // Snapshots: the state of a span of the sharded keyspace at one instant (history/README.md).
 //
-// Each Router has one Snapshots, with the router's rules for threads, callbacks and callers. Below
-// Feature::kPins, every call fails with kUnsupported.
+// Each Router has one Snapshots, with the router's rules for threads, callbacks and callers.
 
 #include <cstdint>
 #include <deque>
@@ -70,7 +69,6 @@ class Snapshots {
   void create(const Caller& caller, std::string start, std::string end, uint32_t ttl_seconds,
               Router::Done<Snapshot> done, bool claims_backup = false);
 
-  // -- These two need Feature::kListedSnapshots.
   /// For any reader of its span. kNotFound with service::kSnapshotExpired. The time of a snapshot
   /// from before that feature is 0.
   void find(const Caller& caller, const SnapshotId& id, Router::Done<Snapshot> done);

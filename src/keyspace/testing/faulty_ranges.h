@@ -68,7 +68,7 @@ class FaultyRanges {
       return service::KeyRange{world_.ranges.id_of(key), range.version, range.start, range.end};
     }
     std::vector<service::KeyRange> list(std::string_view, size_t) const override { return {}; }
-    uint32_t cluster_version() const override { return world_.cluster_version; }
+    uint32_t cluster_version() const override { return kNewestClusterVersion; }
     bool is_silent(NodeId) const override {
       return world_.suspects_coordinator || world_.random.chance(world_.faults * 5);
     }
@@ -112,7 +112,7 @@ class FaultyRanges {
 
   FaultyRanges(kv::testing::EngineKind kind, uint64_t seed, kv::ChangeObserver& feed)
       : ranges(kind, {&feed, nullptr, &swept.tables()}), random(seed) {
-    executor->post([this] { leader.router.start_sweeper([] {}); });
+    executor->post([this] { leader.router.start_sweeper(); });
   }
   ~FaultyRanges() { executor->stop(); }
 
@@ -122,7 +122,6 @@ class FaultyRanges {
   Transactions coordinated;
   kv::testing::KeyspaceRanges ranges;
   Prng random;
-  uint32_t cluster_version = kMinimumServingVersion;
   size_t entries = 0;
   double faults = 0;                 ///< The probability of each kind of fault, per command.
   bool coordinator_is_dead = false;  ///< It gets no answer.
@@ -137,8 +136,6 @@ class FaultyRanges {
   std::function<void(const service::PartRequest&)> before_part = [](const auto&) {};
   bool delays_questions = false;
   int refused_for_locks = 0;  ///< Commands that the queue has let through too early.
-  /// A range was cut. Returns the number of its view.
-  std::function<uint64_t(const kv::RangeCut&)> keep_view;
   env::SimEnvironment env;
   const std::unique_ptr<env::Executor> executor = env.start_executor("worker");
   Node leader{*this, 1, swept};
@@ -162,12 +159,6 @@ class FaultyRanges {
   host::WriteResult apply(const SharedBytes& command) {
     ++entries;
     kv::Outcome outcome = ranges.run(key_of(command), command, wall_time_of(env.clock()));
-    if (kv::step_kind(command) == kv::Step::Kind::kCut &&
-        outcome.code == kv::ResultCode::kApplied) {
-      kv::RangeCut cut = *kv::cut_of(outcome);
-      cut.view = keep_view(cut);
-      kv::attach(cut, outcome);
-    }
     if (outcome.code == kv::ResultCode::kLocked) ++refused_for_locks;
     host::WriteResult result;
     result.result = kv::encode_outcome(outcome, LogIndex());

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/feature.h"
 #include "keyspace/txn/ending.h"
 #include "kv/range_descriptor.h"
 #include "service/txn/refutation.h"
@@ -54,8 +53,7 @@ bool may_be_short(RangeCaller& ranges, const Plan& plan) {
   // Only an idempotency key recovers the response of a lost decide. One that this node made up
   // would displace those of clients.
   if (plan.transaction.token.empty() || !plan.transaction.writes() ||
-      plan.bytes.size() > kShortBytesMax ||
-      !has_feature(ranges.peers.cluster_version(), Feature::kShortCommits)) {
+      plan.bytes.size() > kShortBytesMax) {
     return false;
   }
   const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
@@ -167,7 +165,7 @@ void Attempt::send(const Piece& piece) {
                 .coordinator = {ranges_.service.node(), *running_},
                 .waits = waits,
                 .part = part_in(piece),
-                .shares = plan_->shares,
+                .shares = true,
                 .fails_early = plan_->fails_early};
   step.age_ms = static_cast<uint32_t>((ranges_.clock.now() - plan_->asked) / env::kMillisecond);
   ++under_way_;
@@ -333,7 +331,7 @@ kv::Step Attempt::take_decide() {
           .decision = {succeeded_ && may_counts_hold(at_home_), parts_},
           .answer = other_results_,
           .places = places_,
-          .shares = plan_->shares};
+          .shares = true};
 }
 
 }  // namespace multiraft::keyspace

@@ -33,7 +33,6 @@ struct Plan {
   const std::vector<kv::Claim> claims;
   const std::string_view home;
   Borders borders;
-  bool shares = false;       ///< See kv::Step.
   bool fails_early = false;  ///< See kv::Step.
   uint64_t reservation = 0;  ///< See Caller.
 };

@@ -32,6 +32,7 @@ void Forgets::add(kv::TxnId id, Task done) {
 }
 
 void Forgets::send(std::vector<Record> records) {
+  // The sweeper also ends the transactions of a cluster that is still at an old version.
   if (records.size() == 1 ||
       !has_feature(ranges_.peers.cluster_version(), Feature::kShortCommits)) {
     return send_singly(std::move(records));

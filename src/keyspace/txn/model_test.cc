@@ -1,4 +1,4 @@
-// Transfers between accounts, audits and cuts, while commands are lost, repeated and late,
+// Transfers between accounts and audits, while commands are lost, repeated and late,
 // coordinators die, and ranges split, merge and move.
 
 #include <gtest/gtest.h>
@@ -30,10 +30,6 @@ class Bank : kv::ChangeObserver {
       known_[key] = std::to_string(kBalance) + "/0";
       world.ranges.run(key, kv::encode_put(key, known_[key]));
     }
-    world.keep_view = [this](const kv::RangeCut& cut) {
-      views_.push_back(sum_of(cut.start, cut.end));
-      return views_.size() - 1;
-    };
   }
 
   /// Runs `task` again and again, with pauses of up to `pause_ns`.
@@ -73,8 +69,10 @@ class Bank : kv::ChangeObserver {
     if (!order.token.empty()) world.after(env::kMillisecond, [this, order] { send(order); });
   }
 
-  void audit() {
+  /// With an idempotency key, it takes locks.
+  void audit(std::string_view token = {}) {
     kv::Transaction all;
+    all.token = token;
     for (const std::string& key : kAccounts) all.then.push_back({Op::kGet, key});
     world.coordinator.router.transact(world.coordinator.router.local_caller(), all,
                                       [this](const Answer& answer) {
@@ -85,18 +83,6 @@ class Bank : kv::ChangeObserver {
                                         EXPECT_EQ(sum, kTotal);
                                         ++audits;
                                       });
-  }
-
-  void cut() {
-    world.coordinator.router.cut(world.coordinator.router.local_caller(),
-                                 [this](const Routed<std::vector<kv::RangeCut>>& answer) {
-                                   if (!answer.is_ok()) return;
-                                   int sum = 0;
-                                   for (const kv::RangeCut& cut : answer.value())
-                                     sum += views_.at(cut.view);
-                                   EXPECT_EQ(sum, kTotal);
-                                   ++cuts;
-                                 });
   }
 
   void reshape() {
@@ -118,7 +104,6 @@ class Bank : kv::ChangeObserver {
 
   int transfers = 0;
   int audits = 0;
-  int cuts = 0;
 
  private:
   static constexpr int kTotal = 5 * kBalance;
@@ -133,7 +118,7 @@ class Bank : kv::ChangeObserver {
   void send(const Transfer& order) {
     kv::Transaction transaction;
     transaction.token = order.token;
-    if (world.cluster_version == kNewestClusterVersion && order.number % 4 == 0) {
+    if (order.number % 4 == 0) {
       transaction.compares.push_back(kv::count_compare("b", "e", 3));
     }
     for (size_t i = 0; i < 2; ++i) {
@@ -190,36 +175,43 @@ class Bank : kv::ChangeObserver {
   std::map<std::string, std::string> known_;
   std::map<int, int> writes_;  ///< By the number of the transfer.
   std::vector<std::pair<int, int>> expected_writes_;
-  std::vector<int> views_;  ///< The sum in each.
 
  public:
   FaultyRanges world;
 };
 
 void run_seeds(EngineKind kind, uint64_t seeds) {
-  std::array<uint64_t, 4> counts{};
+  std::array<uint64_t, 3> counts{};
   for (uint64_t seed = 1; seed <= seeds && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Bank bank(kind, seed);
-    if (seed % 4 < 2) bank.world.cluster_version = kNewestClusterVersion;
     bank.world.faults = seed % 2 == 0 ? 0.04 : 0.005;
     const int64_t pace = seed % 2 == 0 ? 400 * env::kMillisecond : 20 * env::kMillisecond;
     bank.run(40 * pace, [&] {
       bank.repeat(pace, [&] { bank.transfer(); });
       bank.repeat(5 * pace, [&] { bank.audit(); });
-      bank.repeat(15 * pace, [&] { bank.cut(); });
       bank.repeat(4 * pace, [&] { bank.reshape(); });
     });
     counts[0] += static_cast<uint64_t>(bank.transfers);
     counts[1] += static_cast<uint64_t>(bank.audits);
-    counts[2] += static_cast<uint64_t>(bank.cuts);
-    counts[3] += bank.world.swept.swept;
+    counts[2] += bank.world.swept.swept;
   }
   for (const uint64_t count : counts) EXPECT_GE(count, seeds);
 }
 
 TEST(TransactionModel, UnderFaults_KeepsTheTotal) { run_seeds(EngineKind::kMemory, 240); }
 TEST(TransactionModel, UnderFaultsInRocksDb_KeepsTheTotal) { run_seeds(EngineKind::kRocks, 4); }
+
+TEST(TransactionModel, FenceOfAnEarlierRelease_IsLifted) {
+  Bank bank(EngineKind::kMemory, 1);
+  bank.world.ranges.split("c");
+  for (const char* key : {"a", "c"}) {
+    bank.world.ranges.run(key, kv::encode_step({.kind = kv::Step::Kind::kCut, .id = {key, {}}}));
+  }
+  ASSERT_TRUE(bank.world.ranges.has_transactions());
+  bank.run(5 * env::kSecond, [&] { bank.world.after(4 * env::kSecond, [&] { bank.transfer(); }); });
+  EXPECT_GE(bank.transfers, 1);
+}
 
 TEST(TransactionModel, RangeThatIsDownForLong_StillGetsItsPart) {
   Bank bank(EngineKind::kMemory, 1);
@@ -258,7 +250,7 @@ TEST(TransactionModel, AuditThatHasLostItsLocks_ReadsAgain) {
   bank.world.held_up = kv::Step::Kind::kLock;
   bank.world.suspects_coordinator = true;
   bank.run(3 * env::kSecond, [&] {
-    bank.audit();
+    bank.audit("audit");
     bank.world.after(3 * env::kSecond / 2, [&] {
       bank.world.ranges.run("a", kv::encode_put("a", std::to_string(kBalance - 1)));
       bank.world.ranges.run("e", kv::encode_put("e", std::to_string(kBalance + 1)));
@@ -316,14 +308,13 @@ TEST(TransactionModel, DeadTransaction_BehindManyThatAreRunning_IsSwept) {
 
 TEST(TransactionModel, FailedComparisonWithoutElse_LocksNoFurtherRange) {
   Bank bank(EngineKind::kMemory, 1);
-  bank.world.cluster_version = 5U;
   bank.world.ranges.split("w");
   bank.world.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "z"; };
   bool has_failed = false;
   bank.run(env::kSecond, [&] {
     bank.world.coordinator.router.transact(
         bank.world.coordinator.router.local_caller(),
-        {{kv::count_compare("a", "c", 1)}, {{Op::kGet, "z"}}, {}},
+        {{kv::count_compare("a", "c", 1)}, {{Op::kGet, "z"}}, {}, "takes locks"},
         [&](const Answer& answer) { has_failed = !answer.value().outcome.succeeded; });
   });
   EXPECT_TRUE(has_failed);
@@ -376,13 +367,10 @@ TEST(TransactionModel, WaitingCommand_DoesNotStandInTheLinesOfHigherKeys) {
   EXPECT_EQ(bank.world.refused_for_locks, 0);
 }
 
-/// Two ranges that meet at "w", in a cluster of the newest version.
+/// Two ranges that meet at "w".
 class ShortCommit : public ::testing::Test {
  protected:
-  ShortCommit() {
-    world_.cluster_version = kNewestClusterVersion;
-    world_.ranges.split("w");
-  }
+  ShortCommit() { world_.ranges.split("w"); }
   void send(kv::Transaction transaction) {
     const std::string token = std::to_string(++sent_);
     if (transaction.writes()) transaction.token = token;

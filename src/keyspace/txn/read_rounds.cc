@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "keyspace/txn/pieces.h"
 
 namespace multiraft::keyspace {
@@ -359,10 +358,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
 
 }  // namespace
 
-bool can_read_parts(const RangeCaller& ranges) {
-  return has_feature(ranges.peers.cluster_version(), Feature::kLockFreeReads) &&
-         ranges.service.part_reader() != nullptr;
-}
+bool can_read_parts(const RangeCaller& ranges) { return ranges.service.part_reader() != nullptr; }
 
 void read_ranges(RangeCaller& ranges, ReadOrder order, Callback<void(ReadResult)> done) {
   MR_ASSERT(!order.selectors.empty());

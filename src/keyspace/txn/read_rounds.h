@@ -46,7 +46,7 @@ struct ReadResult {
   std::vector<std::shared_ptr<const MemoryCharge>> charges{};
 };
 
-/// False if the cluster, or the service, cannot serve the functions below.
+/// False if the service cannot serve the functions below.
 bool can_read_parts(const RangeCaller& ranges);
 
 void read_ranges(RangeCaller& ranges, ReadOrder order, Callback<void(ReadResult)> done);

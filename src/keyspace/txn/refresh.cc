@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "auth/user_table.h"
-#include "base/feature.h"
-#include "base/upgrade_advice.h"
 #include "keyspace/txn/read_rounds.h"
 
 namespace multiraft::keyspace {
@@ -35,10 +33,7 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
                           "the spans have the limits of a transaction's counts: " + fits.message()};
   }
   if (can_read_parts(ranges)) return std::nullopt;
-  return service::Error{StatusCode::kUnsupported,
-                        "refreshes and reservations need cluster version " +
-                            std::to_string(version_of(Feature::kLockFreeReads)) +
-                            MR_UPGRADE_ADVICE};
+  return service::Error{StatusCode::kUnsupported, "this node serves no refreshes"};
 }
 
 /// A user who may only read a span must not keep other readers out of it.

@@ -13,8 +13,7 @@
 
 namespace multiraft::keyspace {
 
-Sweeper::Sweeper(RangeCaller& ranges, Task on_look)
-    : ranges_(ranges), on_look_(std::move(on_look)) {
+Sweeper::Sweeper(RangeCaller& ranges) : ranges_(ranges) {
   MR_ASSERT(ranges_.options.transactions != nullptr);
   look();
 }
@@ -27,7 +26,6 @@ Sweeper::Seen& Sweeper::note(GroupId range, const kv::TxnId& id) {
 
 void Sweeper::look() {
   ranges_.after(kLookNs, if_alive(lifetime_, [this] { look(); }));
-  on_look_();
   // Followers track the age of locks too, so that a new leader can act without waiting again.
   for (auto& entry : seen_) entry.second.is_present = false;
   for (const auto& table : ranges_.options.transactions->tables().busy()) {
@@ -110,8 +108,7 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
 }
 
 void Sweeper::sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done) {
-  // Lifting the fence of a backup that is only slow is safe: its own kUncut then fails, and it
-  // starts another round.
+  // Only the backup of an earlier release has set a fence, and that backup has ended.
   if (seen.is_fence) {
     return deliver_step(ranges_, {.kind = kv::Step::Kind::kUncut, .id = id},
                         [done = std::move(done)](const RangeReply&) mutable { done(); });

@@ -1,5 +1,5 @@
 #pragma once
-// Ends the transactions whose coordinators are gone, and lifts the fences of backups that are gone.
+// Ends the transactions whose coordinators are gone, and lifts the fences of earlier releases.
 
 #include <map>
 #include <optional>
@@ -33,8 +33,8 @@ class Sweeper {
   static constexpr int64_t kPauseMaxNs = env::kSecond;
   static constexpr size_t kAtOnce = 256;
 
-  /// Begins to work at once. `on_look` runs every kLookNs.
-  Sweeper(RangeCaller& ranges, Task on_look);
+  /// Begins to work at once.
+  explicit Sweeper(RangeCaller& ranges);
   void stop() { lifetime_.end(); }
 
  private:
@@ -57,7 +57,6 @@ class Sweeper {
   void sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done);
 
   RangeCaller& ranges_;
-  Task on_look_;
   std::map<Name, Seen> seen_;
   std::set<Name> under_way_;
   /// Those that it sweeps as a follower. They get at most half of kAtOnce, so that a home without a

@@ -5,7 +5,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/feature.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/coordinator.h"
@@ -40,9 +39,6 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
 }
 
 void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCaller::Done done) {
-  if (auto refused = upgrade_error(command, ranges.peers.cluster_version())) {
-    return done(failed_reply(std::move(*refused)));
-  }
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
   Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());
   if (!memory) {
@@ -51,7 +47,6 @@ void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCa
   }
   plan->memory = std::move(*memory);
   plan->reservation = std::exchange(caller.reservation, 0);
-  plan->shares = has_feature(ranges.peers.cluster_version(), Feature::kSharedLocks);
   const kv::Transaction& transaction = plan->transaction;
   const auto is_get = [](const kv::Operation& each) {
     return each.kind == kv::Operation::Kind::kGet;

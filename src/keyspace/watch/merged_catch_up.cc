@@ -7,7 +7,6 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/merged_watch.h"
 #include "keyspace/watch/position_span.h"
@@ -92,7 +91,7 @@ void MergedWatch::keep_page(PartAt at, RangeReply reply) {
 
 void MergedWatch::send_page_request(PartAt at, RangeRequest request) {
   const bool may_read_all = !feed_ && !service::authorize(user_, auth::Role::kAdmin);
-  if (!may_read_all && has_feature(hub_->peers.cluster_version(), Feature::kCompactFeeds)) {
+  if (!may_read_all) {
     request.changes.feeds = readable_feeds(at);
   }
   RangeCaller::Done keep =

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "base/small_limits.h"
 #include "base/span.h"
 #include "keyspace/history/feed_lookup.h"
@@ -58,8 +57,7 @@ void MergedWatch::note_backlog(PartAt at, size_t bytes) {
   backlog.bytes += bytes;
   const env::MonotonicTime now = hub_->clock.now();
   if (backlog.bytes < limit_of("bytes of an extended backlog", kExtendedBacklogBytesMin) ||
-      now < backlog.extend_at ||
-      !has_feature(hub_->peers.cluster_version(), Feature::kCompactFeeds)) {
+      now < backlog.extend_at) {
     return;
   }
   backlog = {0, now + kExtensionRenewalNs};

@@ -64,7 +64,7 @@ class PartSource {
   virtual bool next(size_t bytes_max, WatchUpdates& updates) = 0;
   /// Lets the following next() say how far each part is, if that needs no waiting.
   virtual void report_positions() {}
-  /// Makes the source say soon how far one part is, on any node. Needs Feature::kPins.
+  /// Makes the source say soon how far one part is, on any node.
   virtual void report_position(PartId id) = 0;
 };
 

@@ -66,7 +66,6 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
     return done({{*refused}});
   }
   if (spec.checkpoint_ns != 0) {
-    if (auto refused = pins_upgrade_error(hub_->peers)) return done({{*refused}});
     if (spec.group || hub_->cuts == nullptr || span_of(spec).is_empty()) {
       return done({{service::Error{StatusCode::kInvalidArgument,
                                    "checkpoints need a span of the sharded keyspace whose start is "

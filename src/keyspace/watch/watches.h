@@ -65,7 +65,7 @@ struct WatchSpec {
   GroupId group;  ///< An explicit group, instead of the sharded keyspace.
   /// If set, the stream has a checkpoint soon after its start, and then at this interval if keys
   /// have changed. It also reads the changes that a feed of the caller has kept. Only for the
-  /// sharded keyspace, and with Feature::kPins.
+  /// sharded keyspace.
   int64_t checkpoint_ns = 0;
   // -- For Feeds::read().
   std::optional<WatchedFeed> feed = {};  ///< Only then may `from` have uncopied keys.

@@ -367,14 +367,6 @@ TEST_F(WatchesTest, PollThatReusesTheIdOfAPart_IsNotServedBeforeTheNewPartIsOpen
   EXPECT_EQ(*responses, 1U);
 }
 
-TEST_F(WatchesTest, OldestClusterVersion_IsPolledToo) {
-  cluster_.version = kMinimumServingVersion;
-  Watcher& remote = watch(4);
-  cluster_.put("k", "v");
-  wait();
-  EXPECT_THAT(remote.values["k"], ElementsAre("v"));
-}
-
 TEST_F(WatchesTest, NodeThatStops_EndsItsOwnWatches_AndOthersLeaveIt) {
   Watcher& remote = watch(4);
   const uint64_t stopped = serving_node();

@@ -51,28 +51,11 @@ class IdempotencyBudget {
     add(surplus_bytes_, now.surplus_bytes - before.surplus_bytes);
   }
 
-  /// A group has remembered requests whose rows have keys of this size, the last one at `time`.
-  void note_added(uint64_t requests, uint64_t row_bytes, WallTime time) {
-    const uint64_t period = time.value / (uint64_t{1'000} * limits::kIdempotencyRecentSeconds);
-    uint64_t last = period_.load(std::memory_order_relaxed);
-    // Groups apply at slightly different times, so one period back is no change of the clock.
-    if ((period > last || period + 1 < last) && period_.compare_exchange_strong(last, period)) {
-      const uint64_t ended = period_bytes_.exchange(0);
-      last_period_bytes_ = period == last + 1 ? ended : 0;
-    }
-    period_bytes_.fetch_add(requests * kTableBytesPerRequest + row_bytes,
-                            std::memory_order_relaxed);
-  }
-
   IdempotencyMemory memory() const {
-    return {buffered_bytes() + load(filter_bytes_),
-            std::max(period_bytes_.load(), last_period_bytes_.load()), load(surplus_bytes_),
-            kSurplusBytesMax};
+    return {buffered_bytes() + load(filter_bytes_), load(surplus_bytes_), kSurplusBytesMax};
   }
 
  private:
-  /// What a node of 0.3.0 needs for a request, besides the key of its row.
-  static constexpr uint64_t kTableBytesPerRequest = 80;
   /// Enough for about 80,000 writes per second with short keys.
   static constexpr uint64_t kSurplusBytesMax = 1'024 * limits::kMiB;
   /// Smaller groups get the buffer of one with this many tokens.
@@ -91,10 +74,6 @@ class IdempotencyBudget {
   std::atomic<uint64_t> buffered_{0};
   std::atomic<uint64_t> filter_bytes_{0};
   std::atomic<uint64_t> surplus_bytes_{0};
-  // For IdempotencyMemory::recent_bytes.
-  std::atomic<uint64_t> period_{0};
-  std::atomic<uint64_t> period_bytes_{0};
-  std::atomic<uint64_t> last_period_bytes_{0};
 };
 
 }  // namespace multiraft::kv

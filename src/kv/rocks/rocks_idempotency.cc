@@ -383,10 +383,6 @@ void RocksIdempotency::end_apply(LogIndex last_index) {
     put(keys_.confirmation(), encode_index_number(last_index.value));
   }
   update_budget();
-  if (added_ > 0) {
-    state_.engine.idempotency_budget().note_added(std::exchange(added_, 0),
-                                                  std::exchange(added_row_bytes_, 0), added_at_);
-  }
   if (last_index >= prefetched_through_) release_reads();
 }
 
@@ -434,9 +430,6 @@ Result<bool> RocksIdempotency::add_inline(const RememberedRequest& request,
 Status RocksIdempotency::append(const RememberedRequest& request, std::string_view response) {
   IndexHead& head = *head_;
   has_changed_ = true;
-  ++added_;
-  added_row_bytes_ += request.row.size();
-  added_at_ = request.time;
   const EntryPlace place = head.append(
       request, keys_, [this](std::string_view key, std::string_view row) { put(key, row); },
       response);

@@ -119,9 +119,6 @@ class RocksIdempotency final : public IdempotencyIndex {
   std::string found_row_;
   std::string response_;
   std::string large_row_;
-  uint64_t added_ = 0;
-  uint64_t added_row_bytes_ = 0;
-  WallTime added_at_;
   std::string buffer_;
 };
 

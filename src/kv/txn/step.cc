@@ -214,16 +214,4 @@ std::optional<Decision> decision_of(const Outcome& outcome) {
   return decode_decision(outcome.results.front().value);
 }
 
-void attach(const RangeCut& cut, Outcome& outcome) {
-  attach_bytes(encode_fields(cut.start, cut.end, cut.range, cut.node, cut.view), outcome);
-}
-
-std::optional<RangeCut> cut_of(const Outcome& outcome) {
-  if (outcome.results.size() != 1) return std::nullopt;
-  const std::string_view bytes = outcome.results.front().value;
-  RangeCut cut;
-  if (!decode_fields(bytes, cut.start, cut.end, cut.range, cut.node, cut.view)) return std::nullopt;
-  return cut;
-}
-
 }  // namespace multiraft::kv

@@ -82,7 +82,7 @@ struct Step {
     kFinish = 5,
     kForget = 6,  ///< Removes a committed record, and those of `more_ids`.
     /// Sets a fence on the range of `id.home`: it takes no new locks until its borders change.
-    /// kLocked while it has some. Otherwise answers with the fence's revision and cut_of().
+    /// kLocked while it has some. Only the logs of earlier releases have this step.
     kCut = 7,
     /// Lifts the fence of the revision `id.begun` from the range that began at `id.home`. kEnded
     /// unless it has stood until now.
@@ -139,17 +139,5 @@ std::string encode_decision(const Decision& decision);
 std::optional<Decision> decode_decision(std::string_view bytes);
 void attach(const Decision& decision, Outcome& outcome);
 std::optional<Decision> decision_of(const Outcome& outcome);
-
-/// A range that is fenced and has no locks.
-struct RangeCut {
-  std::string start;
-  std::string end;
-  // -- Filled in by the node that keeps a view of its state.
-  GroupId range{};
-  NodeId node{};
-  uint64_t view = 0;
-};
-void attach(const RangeCut& cut, Outcome& outcome);
-std::optional<RangeCut> cut_of(const Outcome& outcome);
 
 }  // namespace multiraft::kv

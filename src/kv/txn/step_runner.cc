@@ -419,9 +419,7 @@ Outcome StepRunner::cut() {
   if (table_.first_lock(start, descriptor_.end)) return answer(ResultCode::kLocked);
   const std::optional<Fence> fence = standing_fence();
   MR_ASSERT(fence.has_value());
-  Outcome outcome{.revision = fence->revision};
-  attach(RangeCut{start, descriptor_.end}, outcome);
-  return outcome;
+  return {.revision = fence->revision};
 }
 
 Outcome StepRunner::uncut() {

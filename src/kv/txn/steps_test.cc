@@ -371,7 +371,6 @@ TEST_P(StepsTest, Cut_KeepsLocksOut_AndWaitsForThoseThatAreThere) {
   begin();
   EXPECT_EQ(cut("a").code, ResultCode::kLocked);
   const Outcome right = cut("x");
-  EXPECT_EQ(cut_of(right)->start, "m");
   EXPECT_EQ(lock().code, ResultCode::kFenced);
   EXPECT_EQ(put("x", "plain"), ResultCode::kApplied);
   at_home(Kind::kAbort);

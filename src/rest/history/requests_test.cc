@@ -118,21 +118,6 @@ TEST_F(HistoryRequestTest, WrongCheckpoints_SayWhatIsWrong) {
   expect_refusal("GET", "/v1/groups/1/watch?checkpoint=1s", "", 400, "not a query parameter");
 }
 
-TEST_F(HistoryRequestTest, BelowTheClusterVersion_AnUpgradeIsNeeded) {
-  server_.links.set_cluster_version(4);
-  const std::pair<const char*, std::string> requests[] = {{"POST", "/v1/snapshots"},
-                                                          {"PATCH", "/v1/snapshots/" + id_},
-                                                          {"DELETE", "/v1/snapshots/" + id_},
-                                                          {"GET", "/v1/kv/c?snapshot=" + id_},
-                                                          {"GET", "/v1/kv?snapshot=" + id_},
-                                                          {"GET", "/v1/watch?checkpoint=1s"},
-                                                          {"PUT", "/v1/feeds/f"},
-                                                          {"POST", "/v1/feeds/f/restart"}};
-  for (const auto& [method, target] : requests) {
-    expect_refusal(method, target, "", 503, "upgrade_needed");
-  }
-}
-
 TEST_F(HistoryRequestTest, PostedPosition_StartsAWatchOfItsOwnSpanAndHistory) {
   for (const char* value : {"old", "new"}) {
     server_.cluster.apply(kFirstRangeGroup.value, kv::encode_put("a", value));  // 13 and 14.

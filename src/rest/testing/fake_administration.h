@@ -84,8 +84,8 @@ class FakeAdministration final : public service::Administration {
   }
   void backup(const Caller& caller, GroupId group, service::KeptView view, Task wake,
               Callback<void(service::Reply<service::BackupAnswer>)> done) override;
-  std::optional<service::Error> renew_cut(const Caller&, GroupId, service::KeptView) override {
-    return service::Error{StatusCode::kConflict, "that state is no longer kept", {}};
+  service::Error view_missing(GroupId, NodeId) const override {
+    return {StatusCode::kConflict, "that state is no longer kept", {}};
   }
 
  private:

@@ -274,7 +274,6 @@ std::vector<BackupHealth> describe_backups(const registry::RegistryView& view, u
   const bool has_checks = has_feature(view.cluster_version(), Feature::kBackupChecks);
   const uint64_t access_digest = has_checks ? registry::access_digest(view) : 0;
   for (BackupHealth& backup : backups) {
-    backup.is_detailed = has_feature(view.cluster_version(), Feature::kBackupDetails);
     if (has_checks) backup.cluster_epoch = view.epoch();
     backup.access_digest = access_digest;
   }

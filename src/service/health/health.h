@@ -67,7 +67,6 @@ struct BackupHealth {
   std::optional<uint64_t> age_seconds = {};  ///< Of its restore point; see seconds_since().
   uint64_t now_ms = 0;                       ///< When it was assessed.
   std::vector<BackupFault> faults = {};
-  bool is_detailed = true;  ///< False if the cluster version is too low for the record's details.
   /// What the agent compares with its location. Absent below cluster version 7.
   std::optional<registry::Epoch> cluster_epoch = {};
   uint64_t access_digest = 0;

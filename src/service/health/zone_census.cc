@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
 #include "placement/choice.h"
 #include "registry/targets.h"
 #include "service/health/names.h"
@@ -225,14 +224,6 @@ Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed
   } else if (!advise_on_missing_zone(problem) && exposed.has_range && view.placement_paused()) {
     problem.advice = "Placement is paused, so resume it";
     problem.command = "multiraftctl placement resume";
-  }
-  // A rolling upgrade waits for the status "ok" after each node, and older versions do not repair
-  // this. So the upgrade could never finish.
-  if (!has_feature(view.cluster_version(), Feature::kZones)) {
-    problem.is_notice = true;
-    if (remedy != Remedy::kAutomatic) return problem;
-    problem.advice = "The cluster moves their voters once all nodes are upgraded. To see which are";
-    problem.command = "multiraftctl node list";
   }
   return problem;
 }

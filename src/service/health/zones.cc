@@ -5,24 +5,20 @@
 #include <set>
 #include <utility>
 
-#include "base/feature.h"
-
 namespace multiraft::service {
 namespace {
 
 /// Gossip also has the labels of older versions. The registry also has those of nodes that do not
 /// gossip their labels, or that were down before this node started.
-std::optional<placement::Labels> find_labels(const registry::RegistryView& view,
-                                             const registry::NodeRecord& node,
-                                             const std::vector<NodeInfo>& known) {
+placement::Labels find_labels(const registry::NodeRecord& node,
+                              const std::vector<NodeInfo>& known) {
   const auto info = std::ranges::lower_bound(known, node.id, {}, &NodeInfo::id);
   const bool is_heard = info != known.end() && info->id == node.id && info->age_ms;
   if (is_heard && !info->labels.empty()) {
     if (Result<placement::Labels> parsed = placement::Labels::parse(info->labels))
       return std::move(*parsed);
   }
-  if (is_heard || has_feature(view.cluster_version(), Feature::kZones)) return node.labels;
-  return std::nullopt;
+  return node.labels;
 }
 
 }  // namespace
@@ -30,9 +26,7 @@ std::optional<placement::Labels> find_labels(const registry::RegistryView& view,
 Zones::Zones(const registry::RegistryView& view, const std::vector<NodeInfo>& known) {
   std::set<std::string_view> staying;
   for (const registry::NodeRecord& node : view.nodes()) {
-    std::optional<placement::Labels> found = find_labels(view, node, known);
-    if (!found) continue;
-    labels_.emplace(node.id, std::move(*found));
+    labels_.emplace(node.id, find_labels(node, known));
     const std::string_view zone = of(node.id);
     if (zone.empty()) continue;
     nodes_[std::string(zone)].push_back(node.id);

@@ -171,13 +171,6 @@ TEST_F(ZonesTest, RegistryInOneZone_IsRepairedByTheCluster_IfAThirdZoneCanTakeIt
   EXPECT_THAT(problems(), Contains(HasSubstr("Zone c has no node")));
 }
 
-TEST_F(ZonesTest, OlderClusterVersion_IsOk_SoThatTheUpgradeCanFinish) {
-  start("abac", {3, 4});
-  EXPECT_EQ(assess().status(), "ok");
-  EXPECT_EQ(tolerance(), 0u);
-  EXPECT_THAT(problems(), ElementsAre(HasSubstr("once all nodes are upgraded")));
-}
-
 TEST_F(ZonesTest, LaggingVoter_LeavesOnlyItsOwnZoneFreeToFail) {
   start("abc");
   copies(0)[2].state = CopyState::kBehind;

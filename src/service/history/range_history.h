@@ -50,7 +50,7 @@ struct CutRequest {
   int64_t hold_ns = 0;         ///< How long a hold lasts at most, and how long a stage may wait.
   uint64_t feed = 0;           ///< For kSurvey: also describes the pins of this feed.
   std::vector<Range> ranges{};
-  // -- These need Feature::kWinningCuts.
+  // -- These are for cuts that end transactions.
   bool is_backup = false;
   /// For kDrain: the transactions that still have locks after this time are ended. 0: none is.
   int64_t grace_ns = 0;

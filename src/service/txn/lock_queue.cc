@@ -79,13 +79,12 @@ LockQueue::Range& LockQueue::range_of(GroupId group, Reader reader) {
 // -- Arrivals.
 
 void LockQueue::write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
-                      Written done, WriteOptions options) {
+                      Written done, uint64_t reservation) {
   Entry entry{.account = std::move(account),
               .arrival = clock_.now(),
               .command = QueuedCommand(std::move(command)),
               .written = std::move(done)};
   QueuedCommand& queued = entry.command;
-  if (queued.kind != kv::CommandKind::kStep && !options.may_reject) queued.compares.clear();
   if (queued.lock_bytes > 0) entry.place.kind = LockLines::Request::Kind::kLocker;
   entry.place.claims = std::move(queued.claims);
   entry.place.asked = entry.arrival + -(int64_t{queued.age_ms} * env::kMillisecond);
@@ -95,9 +94,9 @@ void LockQueue::write(admission::Account account, GroupId group, Reader reader, 
   Range& range = range_of(group, std::move(reader));
   std::vector<Selectors> reserved;
   std::vector<kv::Claim> inherited;
-  for (Place next = range.entries.begin(); options.reservation && next != range.entries.end();) {
+  for (Place next = range.entries.begin(); reservation && next != range.entries.end();) {
     const Place place = next++;
-    if (place->turn != options.reservation || place->state != Entry::State::kGranted) continue;
+    if (place->turn != reservation || place->state != Entry::State::kGranted) continue;
     reserved.push_back(place->keys);
     inherited.insert(inherited.end(), place->place.claims.begin(), place->place.claims.end());
     remove(range, place);

@@ -52,12 +52,6 @@ class LockQueue {
   /// Whether another node is known to lead the group. It is called in a task of its own.
   using HasOtherLeader = std::function<bool(GroupId)>;
 
-  struct WriteOptions {
-    uint64_t reservation;  ///< It ends, and the command takes its place. 0: there is none.
-    /// The cluster has Feature::kSharedLocks, so a transaction within the range can fail early.
-    bool may_reject;
-  };
-
   // These limits apply only to reservations and to requests that have to wait, so a stuck key
   // affects no other key. A range with few waiting requests is exempt from the last one.
   static constexpr size_t kWaitingPerKeyMax = 4'096;
@@ -83,7 +77,7 @@ class LockQueue {
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
   /// swept.
   void write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
-             Written done, WriteOptions options = {});
+             Written done, uint64_t reservation = 0);
   /// Waits until no lock of a revision up to `through` may change a key of [start, end), or until
   /// the range is frozen. It keeps nobody waiting.
   void read(admission::Account account, GroupId group, Reader reader, std::string start,

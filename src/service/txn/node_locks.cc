@@ -1,16 +1,13 @@
-// The part of NodeService for writes that wait for locks, and for the cuts of backups.
+// The part of NodeService for writes that wait for locks.
 
 #include <functional>
 #include <utility>
 
-#include "base/feature.h"
 #include "kv/reader_of.h"
-#include "kv/txn/backup_reader.h"
 #include "service/admitted_write.h"
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
-#include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
 
 namespace multiraft::service {
@@ -44,10 +41,7 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
     // Joining the queues of a thousand keys takes as long as reading them.
     const uint32_t worker = context_.host->worker_of(range);
     const auto size = *memory == nullptr ? admission::Size::kSmall : admission::Size::kLarge;
-    const LockQueue::WriteOptions options{
-        reservation,
-        has_feature(context_.controller->view()->cluster_version(), Feature::kSharedLocks)};
-    auto join = [queue = context_.lock_queues[worker].get(), account, range, options,
+    auto join = [queue = context_.lock_queues[worker].get(), account, range, reservation,
                  memory = std::move(*memory), reader = kv::reader_of(*permit.state_machine),
                  command = std::move(command),
                  written = std::move(written)](const Status& status) mutable {
@@ -55,7 +49,7 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
       const admission::WriteWindows::Write write = measure_command(range, command);
       admission::Meter::count(write.cost + write.spans * admission::SpanEstimate::kUnknown);
       queue->write(std::move(account), range, std::move(reader), std::move(command),
-                   std::move(written), options);
+                   std::move(written), reservation);
     };
     context_.admission->scheduler(worker).run(account, size, std::move(join));
   };
@@ -71,31 +65,6 @@ Error NodeService::at_leader(GroupId range, NodeId leader) const {
     if (member.node == leader) error.members = {std::move(member)};
   }
   return error;
-}
-
-/// The view may be later than the cut's entry. It has no locks either if the fence still stands
-/// when it is lifted. The node that coordinates the cut checks that.
-void NodeService::keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> reply, WriteDone done) {
-  if (!reply.is_ok() || reply.value().outcome.code != kv::ResultCode::kApplied) {
-    return done(std::move(reply));
-  }
-  auto keep = [this, range, cut, reply = std::move(reply),
-               done = std::move(done)](const host::ReadPermit& permit) mutable {
-    using View = Result<std::unique_ptr<SnapshotReader>>;
-    View view = permit.status ? permit.state_machine->snapshot() : View(permit.status);
-    if (view) {
-      kv::Outcome& outcome = std::get<WriteAnswer>(reply.result).outcome;
-      kv::RangeCut kept = kv::cut_of(outcome).value_or(kv::RangeCut());
-      kept.range = range;
-      kept.node = context_.node;
-      kept.view = context_.kept_views->keep(cut, range, kv::without_transactions(std::move(*view)));
-      kv::attach(kept, outcome);
-    } else {
-      reply.result = Error{StatusCode::kUnavailable, view.status().message()};
-    }
-    reply_on(executor_, std::move(done), std::move(reply));
-  };
-  context_.read_trusted(range, host::ReadMode::kLinearizable, std::move(keep));
 }
 
 }  // namespace multiraft::service

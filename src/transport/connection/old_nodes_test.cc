@@ -1,5 +1,4 @@
-// Nodes that are too old to take part. The handshakes of 0.1.0 to 0.3.0 announce no cluster
-// version, like those of hello_from() and welcome_of().
+// Nodes that are too old to take part.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -31,6 +30,15 @@ class OldNodesTest : public ::testing::Test {
   wire::HelloReply greet(TestNode& node, const wire::Hello& hello) {
     return RawConnection(*env_, node.address()).greet(hello);
   }
+  /// Releases up to 0.3.0 announce the version 0.
+  StatusCode greet_as(TestNode& node, uint32_t announced,
+                      wire::ConnectionKind kind = wire::ConnectionKind::kMessages) {
+    wire::Hello hello = hello_from(3, node, kind);
+    hello.cluster_version_max = announced;
+    const wire::HelloReply reply = greet(node, hello);
+    refusal_ = reply.text;
+    return reply.code;
+  }
   static bool logs(TestNode& node, const std::string& text) {
     return node.watched_events().wait_for([&](const std::vector<std::string>& lines) {
       return std::ranges::any_of(
@@ -38,23 +46,25 @@ class OldNodesTest : public ::testing::Test {
     });
   }
 
+  std::string refusal_;
   std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
 };
 
 TEST_F(OldNodesTest, OldMemberConnects_BothSidesLearnTheUpgradePath) {
   for (const auto kind : {wire::ConnectionKind::kMessages, wire::ConnectionKind::kSnapshot}) {
     TestNode node(*env_, 1, at_version(kOldVersion));
-    const wire::HelloReply reply = greet(node, hello_from(3, node, kind));
-    EXPECT_EQ(reply.code, StatusCode::kUnsupported);
-    EXPECT_EQ(reply.text, "node 3 is too old to take part. " + upgrade_path());
-    EXPECT_TRUE(logs(node, reply.text));
+    EXPECT_EQ(greet_as(node, kOldVersion, kind), StatusCode::kUnsupported);
+    EXPECT_EQ(refusal_, "node 3 is too old to take part. " + upgrade_path());
+    EXPECT_TRUE(logs(node, refusal_));
     EXPECT_TRUE(versions_of(node).is_too_old(NodeId(3)));
   }
 }
 
 TEST_F(OldNodesTest, OldMemberAccepts_IsSentNothing) {
   TestNode node(*env_, 1, at_version(kOldVersion));
-  FakeNode old(*env_, wire::encode(welcome_of(2)));
+  wire::HelloReply welcome = welcome_of(2);
+  welcome.cluster_version_max = kOldVersion;
+  FakeNode old(*env_, wire::encode(welcome));
   node.transport->set_address(NodeId(2), old.address());
   node.send(NodeId(2), 1);
   EXPECT_TRUE(logs(node, "node 2 is too old to take part. " + upgrade_path()));
@@ -64,43 +74,40 @@ TEST_F(OldNodesTest, OldMemberAccepts_IsSentNothing) {
 
 TEST_F(OldNodesTest, NewMembers_WorkTogetherAtAnOldClusterVersion) {
   TestNode first(*env_, 1, at_version(kFirstClusterVersion));
-  EXPECT_EQ(greet(first, hello_from(2, first)).code, StatusCode::kUnsupported);
-  EXPECT_FALSE(versions_of(first).has_announced(NodeId(2)));
   TestNode upgraded(*env_, 2, at_version(kFirstClusterVersion));
   upgraded.meet(first);
   upgraded.send(first.id(), 1);
   EXPECT_TRUE(first.seen().wait_for([](const Seen& s) { return !s.messages.empty(); }));
   EXPECT_FALSE(versions_of(first).is_too_old(NodeId(2)));
-  EXPECT_TRUE(versions_of(first).has_announced(NodeId(2)));
 }
 
-TEST_F(OldNodesTest, AfterTheClusterVersionHasRisen_ADowngradedMemberIsAdmitted) {
+TEST_F(OldNodesTest, LastRelease_IsAdmittedOnlyOnceTheClusterHasItsVersion) {
   TestNode node(*env_, 1, at_version(kOldVersion));
   versions_of(node).on_cluster_version(kOldVersion);
-  EXPECT_EQ(greet(node, hello_from(3, node)).code, StatusCode::kUnsupported);
+  EXPECT_EQ(greet_as(node, kOldestPeerVersion), StatusCode::kUnsupported);
+  EXPECT_THAT(refusal_, HasSubstr("remove their hold"));
   versions_of(node).on_cluster_version(kOldestPeerVersion);
   EXPECT_FALSE(versions_of(node).is_too_old(NodeId(3)));
-  EXPECT_EQ(greet(node, hello_from(3, node)).code, StatusCode::kOk);
+  EXPECT_EQ(greet_as(node, kOldestPeerVersion), StatusCode::kOk);
 }
 
-TEST_F(OldNodesTest, NewMemberThatReplaysAnOldRegistry_AdmitsTheLastReleases) {
+TEST_F(OldNodesTest, NewMemberThatReplaysAnOldRegistry_AdmitsTheLastRelease) {
   for (const uint32_t version : {0U, kOldestPeerVersion}) {
     TestNode node(*env_, 1, at_version(version));
     versions_of(node).on_cluster_version(kOldVersion);
-    EXPECT_EQ(greet(node, hello_from(3, node)).code, StatusCode::kOk);
+    EXPECT_EQ(greet_as(node, kOldestPeerVersion), StatusCode::kOk);
   }
 }
 
-TEST_F(OldNodesTest, MemberThatAnnouncesAnOldVersion_IsRefusedInAnyCluster) {
+TEST_F(OldNodesTest, MemberThatAnnouncesAnOldVersionOrNone_IsRefusedInAnyCluster) {
   TestNode node(*env_, 1, at_version(kNewestClusterVersion));
-  wire::Hello hello = hello_from(3, node);
-  hello.cluster_version_max = kOldVersion;
-  EXPECT_EQ(greet(node, hello).code, StatusCode::kUnsupported);
+  EXPECT_EQ(greet_as(node, kOldVersion), StatusCode::kUnsupported);
+  EXPECT_EQ(greet_as(node, 0), StatusCode::kUnsupported);
 }
 
 TEST_F(OldNodesTest, OldNode_MayStillCall_SoThatItLearnsOfItsRemoval) {
   TestNode node(*env_, 1, at_version(kOldVersion));
-  EXPECT_EQ(greet(node, hello_from(3, node, wire::ConnectionKind::kCall)).code, StatusCode::kOk);
+  EXPECT_EQ(greet_as(node, 0, wire::ConnectionKind::kCall), StatusCode::kOk);
 }
 
 TEST_F(OldNodesTest, Preview_IsRefusedInItsOwnFormat) {

@@ -4,6 +4,7 @@
 #include <future>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "env/posix/posix_env.h"
 #include "wire/testing/samples.h"
 
@@ -274,6 +275,7 @@ wire::HelloReply welcome_of(uint64_t node) {
   reply.cluster = kTestCluster;
   reply.node = NodeId(node);
   reply.incarnation = 99;
+  reply.cluster_version_max = kNewestClusterVersion;
   return reply;
 }
 
@@ -283,6 +285,7 @@ wire::Hello hello_from(uint64_t node, TestNode& to, wire::ConnectionKind kind) {
   hello.cluster = kTestCluster;
   hello.node = NodeId(node);
   hello.incarnation = 1000 + node;
+  hello.cluster_version_max = kNewestClusterVersion;
   hello.to = kind == wire::ConnectionKind::kCall ? NodeId() : to.id();
   // Other connections than calls need a known node. Its address is not used.
   if (hello.to) {

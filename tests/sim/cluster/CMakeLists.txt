@@ -24,7 +24,7 @@ mr_binary(multiraft_sim
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
           range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
-          answer_judge.cc bookings.cc backups.cc shrunk_limits.cc
+          answer_judge.cc bookings.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
           zone_drill.cc zone_judge.cc log_space_judge.cc
           change_judge.cc copy_judge.cc

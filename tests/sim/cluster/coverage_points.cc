@@ -135,7 +135,6 @@ constexpr const char* kRequiredPoints[] = {
     "sim: count held",
     "sim: count did not hold",
     "sim: add returns its sum",
-    "sim: backup of several ranges",
     "service: read waits for a lock",
     "kv: a deletion skips the parts that are done",
     "service: a member lacks space for remembered requests",

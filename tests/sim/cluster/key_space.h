@@ -77,9 +77,6 @@ class KeySpace final : kv::ChangeObserver {
   std::string acknowledged(const std::string& key, kv::Revision revision,
                            const std::optional<std::string>& value) const;
   bool is_applied(const std::string& value) const { return values_.contains(value); }
-  bool is_applied_by(const std::string& value, kv::Revision revision) const {
-    return is_applied(value) && values_.at(value) <= revision;
-  }
 
   /// The revision of the key's first change after this one.
   std::optional<kv::Revision> next_change(const std::string& key, kv::Revision after) const;

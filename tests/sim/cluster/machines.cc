@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "log_space_judge.h"
 #include "placement_rules.h"
 
@@ -57,7 +57,7 @@ NodeSettings Machines::node_settings(uint64_t id) {
   NodeSettings node;
   node.id = NodeId(id);
   if (id > 1) node.join = {NodeId(1)};
-  if (id == 1 && settings_.upgrades) node.first_version_max = version_of(Feature::kSharedLocks) - 1;
+  if (id == 1 && settings_.upgrades) node.first_version_max = kMinimumServingVersion;
   node.engine = settings_.engine;
   node.compaction.entries = settings_.log_entries;
   node.compaction.tail_entries = settings_.log_entries / 4;

@@ -571,9 +571,9 @@ bool RangeClients::transactions_have_ended(std::string& missing) {
   return true;
 }
 
-std::string RangeClients::judge(const std::vector<SerialJudge::Backup>& backups) const {
+std::string RangeClients::judge() const {
   const KeySpace& truth = machines_.agreement().key_space();
-  if (std::string wrong = serial_.judge(truth, backups); !wrong.empty()) return wrong;
+  if (std::string wrong = serial_.judge(truth); !wrong.empty()) return wrong;
   return histories_.judge([this](const Operation& operation) {
     return machines_.agreement().key_space().is_applied(*operation.value);
   });

@@ -54,8 +54,8 @@ class RangeClients {
   /// Otherwise `missing` says where a lock or a record is left.
   bool transactions_have_ended(std::string& missing);
 
-  /// What is wrong with the histories or the backups; empty if nothing is.
-  std::string judge(const std::vector<SerialJudge::Backup>& backups) const;
+  /// What is wrong with the histories; empty if nothing is.
+  std::string judge() const;
   /// Other clients of the keyspace add their requests to the same order.
   SerialJudge& serial() { return serial_; }
   uint64_t answered() const { return answered_; }

@@ -76,26 +76,6 @@ std::string judge_atomicity(const Events& events, const KeySpace& truth) {
   return "";
 }
 
-/// A backup keeps every total if it has all or none of the writes of each event. It must have those
-/// that were acknowledged before it began.
-std::string judge_backup(const Events& events, const KeySpace& truth,
-                         const SerialJudge::Backup& backup) {
-  const auto is_saved = [&](const std::pair<std::string, std::string>& write) {
-    const kv::Revision revision = std::prev(backup.revisions.upper_bound(write.first))->second;
-    return truth.is_applied_by(write.second, revision);
-  };
-  for (const Event& event : events) {
-    if (std::all_of(event.writes.begin(), event.writes.end(), is_saved)) continue;
-    const std::string what =
-        "the request that writes \"" + event.writes.front().second.substr(0, 20) + "\"";
-    if (std::any_of(event.writes.begin(), event.writes.end(), is_saved)) {
-      return "HALF: a backup has only a part of " + what;
-    }
-    if (event.return_ns < backup.call_ns) return "STALE: a backup lacks " + what;
-  }
-  return "";
-}
-
 /// The order of all events. Node i of its graph is event i.
 class SerialOrder {
  public:
@@ -213,15 +193,12 @@ void SerialJudge::Event::add_delete(const std::string& key, bool found, kv::Revi
   removals.emplace_back(key, revision);
 }
 
-std::string SerialJudge::judge(const KeySpace& truth, const std::vector<Backup>& backups) const {
+std::string SerialJudge::judge(const KeySpace& truth) const {
   Events events = events_;
   std::set<std::string> commuting;
   std::string wrong = resolve_adds(events, truth, commuting);
   if (wrong.empty()) wrong = judge_atomicity(events, truth);
   if (wrong.empty()) wrong = SerialOrder(events, truth, commuting).judge();
-  for (const Backup& backup : backups) {
-    if (wrong.empty()) wrong = judge_backup(events, truth, backup);
-  }
   return wrong;
 }
 

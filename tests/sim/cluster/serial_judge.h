@@ -50,14 +50,9 @@ class SerialJudge {
     void add_delete(const std::string& key, bool found, kv::Revision revision);
   };
 
-  struct Backup {
-    int64_t call_ns = 0;
-    std::map<std::string, kv::Revision> revisions;  ///< Of each range, by its first key.
-  };
-
   void add(Event event) { events_.push_back(std::move(event)); }
   /// Call this when no lock is left. Empty if nothing is wrong.
-  std::string judge(const KeySpace& truth, const std::vector<Backup>& backups = {}) const;
+  std::string judge(const KeySpace& truth) const;
 
  private:
   std::vector<Event> events_;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "base/span.h"
 #include "random_time.h"
 #include "requests.h"
@@ -103,15 +102,11 @@ void SharingClients::pause(int64_t ns, std::function<void()> then) {
 /// The amounts are so far apart that neither an amount nor a sum occurs twice.
 kv::Operation SharingClients::add_to(const std::string& counter) {
   const auto amount = static_cast<int64_t>(random_.between(1, uint64_t{1} << 48));
-  const auto has_shared_locks = [this](uint64_t id) {
-    return has_feature(machines_.node(id).controller().view()->cluster_version(),
-                       Feature::kSharedLocks);
-  };
   return {.kind = SharedOperation::kAdd,
           .key = counter,
           .ttl_seconds = counter == expiring_counter() ? 1U : 0U,
           .by = random_.chance(0.5) ? amount : -amount,
-          .hides_sum = std::ranges::any_of(machines_.serving(), has_shared_locks)};
+          .hides_sum = true};
 }
 
 kv::Compare SharingClients::compare_with_truth(const std::string& key, bool is_stale) {

@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "base/coverage.h"
-#include "base/feature.h"
 #include "base/range_groups.h"
 #include "registry/command.h"
 #include "registry/single_voter.h"
@@ -140,8 +139,7 @@ void VoterJudge::note_removals(const raft::Message& append) {
     const auto view = leader.controller().view();
     const auto [known, is_first] = removals_.try_emplace(removal->node);
     Spares& spares = known->second;
-    if (std::ranges::count(removal->successors, removal->node) == 0 ||
-        !has_feature(view->cluster_version(), Feature::kKeptVoters)) {
+    if (std::ranges::count(removal->successors, removal->node) == 0) {
       spares.clear();
       continue;
     }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "access_drill.h"
-#include "backups.h"
 #include "chaos.h"
 #include "clients.h"
 #include "cut_drill.h"
@@ -35,7 +34,6 @@ namespace {
 /// The time in which the cluster must recover, in election timeouts. Most of it is needed for
 /// retries, whose intervals grow.
 constexpr int64_t kRecoveryElections = 300;
-constexpr uint64_t kBackupsUnderFaults = 2;
 /// A request whose client has left may still wait for another node.
 constexpr int64_t kReleaseNs = keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs;
 
@@ -62,7 +60,6 @@ class World {
         probe_(machines_, operators_),
         clients_(machines_, settings),
         range_clients_(machines_, http_clients_, settings),
-        backups_(machines_, settings.seed),
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
@@ -109,7 +106,7 @@ class World {
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(sharing_clients_.judge());
-    if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
+    if (machines_.violation().empty()) machines_.violate(range_clients_.judge());
     if (machines_.violation().empty()) machines_.violate(history_clients_.judge());
     return {.violation = machines_.violation(),
             .violation_step = machines_.violation_step(),
@@ -141,8 +138,6 @@ class World {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
     begin_range_clients();
     sharing_clients_.begin();
-    backups_.schedule(kBackupsUnderFaults,
-                      static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns());
     watchers_.begin(operators_.groups());
     key_watchers_.begin();
     history_clients_.begin();
@@ -211,8 +206,6 @@ class World {
     if (!operators_.await_settled(limit_ns, missing)) return stuck("the cluster does not settle");
     user_admin_.await_service();
     missing = "--trace says why";
-    if (backups_.saved().empty() && !backups_.save_one(limit_ns))
-      return stuck("no backup succeeds");
     // The clients continue, so background work must make progress beside theirs.
     const Clients::ExpiringKeys expiring = clients_.expiring_keys(*operators_.view());
     const env::MonotonicTime settled_at = machines_.now();
@@ -294,7 +287,6 @@ class World {
   UserAdmin user_admin_{machines_, operators_, http_clients_};
   RangeClients range_clients_;
   SharingClients sharing_clients_{machines_, range_clients_.serial()};
-  Backups backups_;
   RangeJudge range_judge_;
   Watchers watchers_;
   KeyWatchers key_watchers_;
