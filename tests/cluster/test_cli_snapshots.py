@@ -99,7 +99,7 @@ def test_Script_ReadsAtItsOwnSnapshot(node: Node) -> None:
     assert "snapshot_expired" in ctl(node, "snapshot", "renew", snapshot, status=1)
 
 
-def test_Export_WhoseSnapshotEnds_SaysSo_AndSoDoesItsContinuation(
+def test_Export_WhoseSnapshotEnds_SaysSo_AndIsContinuedOnlyWithoutOne(
         node: Node, tmp_path: pathlib.Path) -> None:
     write_all(node, "old")
     words = ["export", "k/", "--file", tmp_path / "rows"]
@@ -112,9 +112,30 @@ def test_Export_WhoseSnapshotEnds_SaysSo_AndSoDoesItsContinuation(
         failed = run([front], *words)
     assert failed.returncode == 1 and "the snapshot has ended" in failed.stderr
     write_all(node, "new")
-    resumed = run([node], *words, "--continue")
-    assert resumed.returncode == 0 and "not the state of one instant" in resumed.stderr
+    assert "another instant" in ctl(node, *words, "--continue", status=2)
+    ctl(node, *words, "--continue", "--no-snapshot")
     assert values_in((tmp_path / "rows").read_text()) == ["old", "new", "new"]
+
+
+def test_Export_IsContinuedAtItsOwnSnapshot(node: Node, tmp_path: pathlib.Path) -> None:
+    write_all(node, "old")
+    first = ctl(node, "snapshot", "create", "k/").strip()
+    words = ["export", "k/", "--file", tmp_path / "rows", "--continue", "--snapshot-id"]
+    pages = []
+
+    def refuse_later_pages(_: str, path: str) -> tuple[int, str, bytes] | None:
+        pages.extend([path] if "snapshot=" in path else [])
+        return (400, "text/plain", b"") if len(pages) > 2 else None
+
+    with proxy(node, refuse_later_pages) as front:
+        assert run([front], *words, first).returncode != 0
+    write_all(node, "new")
+    second = ctl(node, "snapshot", "create", "k/").strip()
+    assert "another instant" in ctl(node, *words, second, status=2)
+    ctl(node, *words, first)
+    assert values_in((tmp_path / "rows").read_text()) == ["old"] * 3
+    for snapshot in first, second:
+        ctl(node, "snapshot", "release", snapshot)
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGPIPE])

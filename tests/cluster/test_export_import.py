@@ -113,7 +113,7 @@ def test_odd_and_largest_keys_survive(node, ctl, form):
 
 @pytest.mark.smoke
 def test_times_to_live_are_kept(ctl):
-    ctl("import", "-", data=b"key,value,ttl,expires_at\na,1,600,\nb,2,,2001-01-01T00:00:00Z\nc,3")
+    ctl("import", "-", data=b"key,value,ttl,expires_at\na,1,600,\nb,2,,2001-01-01T00:00:00Z\nc,3\n")
     assert [("expires_at" in each, each["key"]) for each in stored(ctl)] == [
         (True, "a"), (False, "c")]
     ctl("-g", "1", "import", "-", data=ctl("export", "a", "--format", "csv"))
@@ -136,8 +136,16 @@ def test_an_interrupted_export_cannot_pass_for_a_whole_one(node, ctl, tmp_path, 
     for other in (["k/"], ["-g", "1"]):
         said = ctl("export", *other, "--file", path, "--continue", status=2)
         assert "another prefix or group" in said
-    ctl("export", "--file", path, "--continue")
+    ctl("export", "--file", path, "--continue", "--no-snapshot")
     assert (path.read_bytes(), [*tmp_path.iterdir()]) == (ctl("export", "--format", form), [path])
+
+
+def test_a_group_is_exported_in_several_reads_only_on_request(ctl):
+    ctl("-g", "1", "import", "-", data=numbered_table(1500))
+    assert "--no-snapshot" in ctl("-g", "1", "export", "n/", status=2)
+    assert len(ctl("-g", "1", "export", "n/000").splitlines()) == 100
+    assert len(ctl("-g", "1", "export", "n/", "--no-snapshot").splitlines()) == 1500
+    ctl("-g", "1", "del", "--prefix", "n/")
 
 
 def test_an_error_at_close_fails_the_export(node, ctl, tmp_path):
@@ -208,7 +216,8 @@ def test_the_last_row_wins_over_an_earlier_batch_that_is_slow(node, ctl):
     # Once they are sorted, one row ends the second batch, and the other begins the third.
     table = numbered_table(4000, row_1000="n/01999x,earlier", row_3000="n/01999x,later")
     with HoldingProxy(node.api_port, b'"earlier"') as proxy:
-        ctl("--endpoints", proxy.address, "--timeout", "8", "import", "-", data=table)
+        ctl("--endpoints", proxy.address, "--timeout", "8", "import", "-",
+            "--accept", "duplicate-keys", data=table)
         assert proxy.is_holding.is_set()
     assert (ctl("get", "n/01999x"), int(ctl("scan", "--count"))) == (b"later", 3999)
 
@@ -248,7 +257,7 @@ def test_rows_may_replace_more_data_than_one_transaction_can(ctl):
 
 
 def test_an_empty_prefix_asks_first(ctl):
-    ctl("import", "-", data=b"key,value\na/1,1\na/2,2\nb,3")
+    ctl("import", "-", data=b"key,value\na/1,1\na/2,2\nb,3\n")
     assert "ALL keys" in ctl("del", "--prefix", "", status=2)
     ctl("del", "--prefix", "a/", "--timeout", "1m")
     assert ctl("scan", "--count") == b"1\n"

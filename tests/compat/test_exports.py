@@ -53,7 +53,7 @@ def test_UnfinishedExport_IsNotImported_AndIsContinued(cluster, release):
     write_many_keys(Writer(node, Expected(), "exports"), b"today")
     for file in (cluster.folder / name for name in FILES):
         clock.ctl("--endpoints", node.url, "import", f"{file}.partial", status=2)
-        export = ["--endpoints", node.url, "export", "--file", file, "--continue"]
+        export = ["--endpoints", node.url, "export", "--file", file, "--continue", "--no-snapshot"]
         clock.ctl(*export, "many", status=2)  # Only FILE.partial.source has the right prefix.
         clock.ctl(*export, "many/")
         rows = rows_of(file)

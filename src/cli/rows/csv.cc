@@ -167,7 +167,8 @@ bool has_quotes_of_export(const std::vector<Cell>& cells) {
 }
 
 /// CSV has no single definition. Where a file can be read in two ways, this reader either refuses
-/// it, or takes the usual way and says so in a note. The rows that `export` writes never need one.
+/// it, or takes the usual way and says so in a note, with a risk if that may lose data. The rows
+/// that `export` writes never need one.
 class CsvReader final : public RowReader {
  public:
   explicit CsvReader(LineReader& lines) : lines_(lines) {}
@@ -195,7 +196,8 @@ class CsvReader final : public RowReader {
       MR_RETURN_IF_ERROR(check_empty_value(*cells));
       MR_RETURN_IF_ERROR(check_that_it_is_data(*cells));
       if (!lines_.was_complete() && !is_export_row_ && !cells->back().is_quoted) {
-        note("the last row has no line end; if the file was cut off, that row is incomplete");
+        note("the last row has no line end; if the file was cut off, that row is incomplete",
+             risks::kNoLineEnd);
       }
       Result<Row> row = to_row(*cells);
       if (!row) return row.status();
@@ -205,9 +207,9 @@ class CsvReader final : public RowReader {
 
  private:
   /// Notes each kind of guess once, with the first line that needs it.
-  void note(const std::string& guess) {
+  void note(const std::string& guess, std::string_view risk = {}) {
     if (!noted_.insert(guess).second) return;
-    notes.push_back("line " + std::to_string(line) + ", and any like it: " + guess);
+    notes.push_back({"line " + std::to_string(line) + ", and any like it: " + guess, risk});
   }
 
   /// None at the end of the file.
@@ -290,8 +292,10 @@ class CsvReader final : public RowReader {
         delimiter_ = delimiter;
         ends_lines_with_return_ = lines_.line_end() == "\r";
         is_export_ = **text + "\n" == csv_header();
-        if (titles > 0)
-          notes.push_back("the text above line " + std::to_string(line) + " is skipped");
+        if (titles > 0) {
+          notes.push_back(
+              {"the text above line " + std::to_string(line) + " is skipped", risks::kSkippedText});
+        }
         return take_header(std::move(splitter.cells));
       }
       const bool is_blank = (*text)->find_first_not_of(",;\t| \"") == std::string::npos;
@@ -314,20 +318,23 @@ class CsvReader final : public RowReader {
       if (field != nullptr && *field) return bad_csv("the column " + name + " appears twice");
       if (field != nullptr) field->emplace();
       if (field == nullptr && !name.empty() && ++skipped <= kNamedColumnsMax) {
-        notes.push_back("the column \"" + cell.text.substr(0, 40) + "\" is skipped");
+        notes.push_back(
+            {"the column \"" + cell.text.substr(0, 40) + "\" is skipped", risks::kSkippedText});
       }
     }
     if (skipped > kNamedColumnsMax) {
-      notes.push_back("further columns that are skipped: " +
-                      std::to_string(skipped - kNamedColumnsMax));
+      notes.push_back(
+          {"further columns that are skipped: " + std::to_string(skipped - kNamedColumnsMax)});
     }
     if (seen.value && !seen.value_base64 && (has_column("flags") || has_column("mod_revision"))) {
-      notes.emplace_back(
-          "values are stored as text; if they are base64 from Consul or etcd, import the JSON "
-          "export instead");
+      notes.push_back(
+          {"values are stored as text; if they are base64 from Consul or etcd, import the JSON "
+           "export instead",
+           risks::kBase64AsText});
     }
     if (seen.value && seen.value_base64 && !seen.expires_at && !seen.ttl) {
-      notes.emplace_back("the column expires_at is missing, so the imported keys do not expire");
+      notes.push_back({"the column expires_at is missing, so the imported keys do not expire",
+                       risks::kNoExpiry});
     }
     header_ = std::move(cells);
     // Spreadsheets write the empty cells beside a table too.
@@ -386,7 +393,7 @@ class CsvReader final : public RowReader {
         }
         *field = text_of(std::move(cells[i]));
       } else if (columns_[i].empty() && !is_blank_cell(cells[i])) {
-        note("a cell is skipped, because its column has no name");
+        note("a cell is skipped, because its column has no name", risks::kSkippedText);
       }
     }
     Result<Row> row = std::move(fields).to_row();
@@ -397,11 +404,12 @@ class CsvReader final : public RowReader {
     return row;
   }
 
-  /// The original text is lost, so all that remains is to tell the user.
+  /// Odd text is the user's own, unless it is in an export that another program has saved again.
   void note_changes_by_other_programs(const Cell& cell) {
     const std::string& text = cell.text;
+    const std::string_view damage = has_export_columns_ ? risks::kDamagedCells : "";
     if (is_spreadsheet_damage(text)) {
-      note("the cell looks as if a spreadsheet has rounded, cut or replaced it, but is imported");
+      note("the cell looks as if a spreadsheet has rounded, cut or replaced it", damage);
     } else if (has_export_columns_ && !cell.is_quoted && is_like_number_or_date(text)) {
       note(
           "a number, date or Boolean is stored as it is written here; a spreadsheet may have "
@@ -411,7 +419,8 @@ class CsvReader final : public RowReader {
       note("the cell looks like a database's null, but is stored as text");
     }
     if (text.find("\ufffd") != std::string::npos) {
-      note("the cell has U+FFFD, which programs put in place of bytes that they cannot decode");
+      note("the cell has U+FFFD, which programs put in place of bytes that they cannot decode",
+           damage);
     }
   }
 

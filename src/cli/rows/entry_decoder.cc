@@ -24,17 +24,21 @@ constexpr std::string_view kConsulApiFieldNames[] = {"Key",       "Value",      
 constexpr std::string_view kEtcdFieldNames[] = {"key",          "value",   "create_revision",
                                                 "mod_revision", "version", "lease"};
 
-/// Fields that are dropped with a note, unless they have their default.
+/// Fields that are lost, unless they have their default.
 struct LostField {
   std::string_view name;
   std::string_view api_name;
   std::string_view note;
+  std::string_view risk;
 };
 constexpr LostField kLostFields[] = {
-    {"flags", "Flags", "flags are not imported"},
-    {"", "Session", "sessions are not imported, so their keys are not locked and will not expire"},
-    {"namespace", "Namespace", "namespaces are not imported, so all keys share one keyspace"},
-    {"partition", "Partition", "partitions are not imported, so all keys share one keyspace"}};
+    {"flags", "Flags", "flags are not imported", risks::kLostFlags},
+    {"", "Session", "sessions are not imported, so their keys are not locked and will not expire",
+     risks::kLostSessions},
+    {"namespace", "Namespace", "namespaces are not imported, so all keys share one keyspace",
+     risks::kLostNamespaces},
+    {"partition", "Partition", "partitions are not imported, so all keys share one keyspace",
+     risks::kLostNamespaces}};
 
 Status bad_entry(std::string why) { return {StatusCode::kInvalidArgument, std::move(why)}; }
 
@@ -116,11 +120,12 @@ Result<Row> EntryDecoder::decode(JsonEntry entry, Place place) {
 
 Status EntryDecoder::take_origin(Origin origin) {
   if (!origin_ && origin == Origin::kEtcd) {
-    notes_.emplace_back(
-        "this is an export of etcd: keys and values are decoded from base64, and revisions are not "
-        "imported");
+    notes_.push_back(
+        {"this is an export of etcd: keys and values are decoded from base64, and revisions are "
+         "not "
+         "imported"});
   } else if (!origin_ && origin != Origin::kRow) {
-    notes_.emplace_back("this is an export of Consul: values are decoded from base64");
+    notes_.push_back({"this is an export of Consul: values are decoded from base64"});
   }
   if (std::exchange(origin_, origin).value_or(origin) == origin) return Status::ok();
   return bad_entry(
@@ -174,9 +179,10 @@ Status EntryDecoder::check_values() {
 
 void EntryDecoder::note_losses() {
   for (const auto& [position, loss] : std::exchange(losses_, {})) {
-    notes_.push_back(std::string(kLostFields[position].note) +
-                     "; keys affected: " + std::to_string(loss.keys) + ", the first is \"" +
-                     printable(loss.first_key.substr(0, 100)) + "\"");
+    notes_.push_back({std::string(kLostFields[position].note) +
+                          "; keys affected: " + std::to_string(loss.keys) + ", the first is \"" +
+                          printable(loss.first_key.substr(0, 100)) + "\"",
+                      kLostFields[position].risk});
   }
 }
 

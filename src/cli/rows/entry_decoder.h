@@ -20,7 +20,7 @@ class EntryDecoder {
   enum class Place { kLine, kList, kEtcdResponse };
 
   /// `notes` must outlive it.
-  explicit EntryDecoder(std::vector<std::string>& notes) : notes_(notes) {}
+  explicit EntryDecoder(std::vector<RowNote>& notes) : notes_(notes) {}
 
   Result<Row> decode(JsonEntry entry, Place place);
   /// Call this after each list or response, and at the end of the file. It refuses what
@@ -39,7 +39,7 @@ class EntryDecoder {
   Status take_origin(Origin origin);
   Result<Row> decode_other_store(JsonEntry& entry);
 
-  std::vector<std::string>& notes_;
+  std::vector<RowNote>& notes_;
   std::optional<Origin> origin_;  ///< Of the first entry.
   bool has_values_ = false;       ///< Of etcd, since check_values().
   bool lacks_values_ = false;

@@ -96,9 +96,9 @@ class RowWriter {
 /// The requests of an export, and what it knows about their consistency.
 struct ExportSource {
   Scan scan;
-  std::string first_key;  ///< For the first request. Empty: `scan` implies it.
+  std::string first_key;          ///< For the first request. Empty: `scan` implies it.
+  bool must_be_one_page = false;  ///< Without a snapshot, only a page is read at one instant.
   // -- Set by export_pages().
-  uint64_t pages = 0;
   bool has_expired = false;
 };
 
@@ -116,8 +116,13 @@ Exit export_pages(Session& session, const std::string& prefix, ExportSource& sou
     const auto page = read_page(session, source.scan, first, token);
     source.has_expired = client::problem_code(page.response) == "snapshot_expired";
     if (!page) return page.exit;
-    ++source.pages;
     token = page->next_page_token.value_or("");
+    if (source.must_be_one_page && !token.empty()) {
+      return session.refuse_usage(
+          "the keys do not fit into one read, and an explicit group has no snapshots, so the "
+          "export could have half of a transaction. Add --no-snapshot if nothing writes these keys "
+          "meanwhile, or if you accept that");
+    }
     for (const auto& item : *page->items) {
       if (!done.last_key.empty() && std::exchange(done.last_key, {}) == item.key) continue;
       writer.add(export_text(format, item));
@@ -147,31 +152,20 @@ Exit choose_source(Session& session, const Arguments& arguments, backup::Snapsho
   return Exit::kOk;
 }
 
-/// Writes the rows after `done`, and says so if the export is not the state of one instant.
+/// Writes the rows after `done`.
 Exit export_rows(Session& session, const Arguments& arguments, RowFormat format, Exported& done,
                  std::FILE* out) {
-  const uint64_t earlier_keys = done.keys;
   CommandSnapshots snapshots(session);
   ExportSource source;
   Exit exit = choose_source(session, arguments, snapshots.holder(), source);
   if (exit != Exit::kOk) return exit;
+  source.must_be_one_page = !session.group().empty() && !arguments.has("no-snapshot");
   exit = export_pages(session, arguments.text("PREFIX"), source, format, done, out);
   session.show_progress("");
   if (source.has_expired) {
     session.complain(
         "the snapshot has ended before the export, so only a new export is the state of one "
         "instant. If many keys change while it runs, raise -history_max_mb or use --no-snapshot");
-  }
-  if (exit != Exit::kOk || arguments.has("no-snapshot")) return exit;
-  if (earlier_keys > 0) {
-    session.complain("the export is not the state of one instant, because its first " +
-                     std::to_string(earlier_keys) + " keys are from an earlier run" +
-                     (arguments.has("snapshot-id") ? ", unless that had the same --snapshot-id"
-                                                   : ". If you need that, export again"));
-  } else if (!session.group().empty() && source.pages > 1) {
-    session.complain(
-        "the export is not the state of one instant, because an explicit group has no snapshots; "
-        "--no-snapshot hides this note");
   }
   return exit;
 }
@@ -210,7 +204,15 @@ Exit open_export(Session& session, const Arguments& arguments, ExportFile& file,
   if (*origin == ExportFile::Origin::kMaybeFinished) {
     const Exit exit = check_rows_are_current(session, path, arguments.text("PREFIX"), done);
     if (exit != Exit::kOk) return exit;
-  } else if (*origin == ExportFile::Origin::kUnknownSource) {
+  }
+  if (done.keys > 0 && *origin != ExportFile::Origin::kSameSnapshot &&
+      !arguments.has("no-snapshot")) {
+    return session.refuse_usage(
+        "the rows so far are from another instant, so " + path +
+        " could get half of a transaction. Leave out --continue for a new export, or accept that "
+        "with --no-snapshot");
+  }
+  if (*origin == ExportFile::Origin::kUnknownSource) {
     session.complain(path + " has no record of its prefix and group; if they were not those of " +
                      "this command, remove the file and export again");
   }
@@ -239,7 +241,8 @@ Exit run_export(Session& session, const Arguments& arguments) {
   }
   if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.
-  ExportFile file(path, *format, client_api::keyspace_path(session.group()), prefix);
+  ExportFile file(path, *format, client_api::keyspace_path(session.group()), prefix,
+                  arguments.text("snapshot-id"));
   Exit exit = open_export(session, arguments, file, done);
   if (exit != Exit::kOk) return exit;
   exit = export_rows(session, arguments, *format, done, file.stream());
@@ -248,7 +251,9 @@ Exit run_export(Session& session, const Arguments& arguments) {
     if (!published) exit = session.fail(Exit::kFailure, published.message());
   }
   if (exit != Exit::kOk) {
-    return session.fail(exit, "the export is not complete: run the command again with --continue");
+    const bool can_continue = arguments.has("no-snapshot") || arguments.has("snapshot-id");
+    return session.fail(exit, std::string("the export is not complete: run the command again") +
+                                  (can_continue ? " with --continue" : ""));
   }
   session.show_fields(json::object{{"keys", done.keys}});
   return exit;
@@ -263,7 +268,8 @@ Command export_command() {
       {{"PREFIX", "only keys with this prefix", false}},
       {{"file", "FILE", "write to this new file instead of standard output", Dash::kStandardStream},
        kRowFormatOption,
-       {"continue", "", "finish the file of an export that was interrupted"},
+       {"continue", "",
+        "finish an interrupted file; needs --no-snapshot or the same --snapshot-id"},
        {"no-snapshot", "", "take no snapshot; a key that changes may appear with either value"},
        kSnapshotIdOption},
       run_export,

@@ -15,6 +15,7 @@ namespace multiraft::cli {
 namespace {
 
 constexpr std::string_view kSourceStart = "multiraftctl export of ";
+constexpr std::string_view kSnapshotStart = "&snapshot=";
 
 bool is_source_mark(std::string_view text) { return text.starts_with(kSourceStart); }
 
@@ -78,13 +79,16 @@ uint32_t row_checksum(std::string_view key, std::string_view value, uint32_t bef
 }
 
 ExportFile::ExportFile(std::string path, RowFormat format, const std::string& keyspace,
-                       std::string prefix)
+                       std::string prefix, const std::string& snapshot_id)
     : path_(std::move(path)),
       partial_(path_ + std::string(kPartialSuffix)),
       format_(format),
       prefix_(std::move(prefix)),
       source_(std::string(kSourceStart) + keyspace +
               "/kv?prefix=" + client::percent_encode(prefix_)),
+      snapshot_(snapshot_id.empty()
+                    ? ""
+                    : std::string(kSnapshotStart) + client::percent_encode(snapshot_id)),
       mark_(partial_ + ".source", is_source_mark) {}
 
 Status ExportFile::create() {
@@ -106,7 +110,7 @@ Status ExportFile::create() {
   Result<File> file = open_for_export(partial_, "wbxe");
   if (!file) return file.status();
   file_ = std::move(*file);
-  mark_.write(source_);
+  mark_.write(source_ + snapshot_);
   return Status::ok();
 }
 
@@ -125,7 +129,7 @@ Result<ExportFile::Origin> ExportFile::reopen(Exported& done) {
   if (!file) return file.status();
   file_ = std::move(*file);
   const std::optional<std::string> source = opened_ == partial_ ? mark_.read() : std::nullopt;
-  if (source && *source != source_) {
+  if (source && source->substr(0, source->find(kSnapshotStart)) != source_) {
     return Status(StatusCode::kInvalidArgument,
                   partial_ + " was begun with another prefix or group (" +
                       source->substr(kSourceStart.size(), 200) +
@@ -135,6 +139,7 @@ Result<ExportFile::Origin> ExportFile::reopen(Exported& done) {
   if (!found) return Status(found.status().code(), opened_ + ": " + found.status().message());
   done = std::move(*found);
   if (opened_ == path_ && ends_with_whole_row(file_.get(), done)) return Origin::kMaybeFinished;
+  if (!snapshot_.empty() && source == source_ + snapshot_) return Origin::kSameSnapshot;
   return source || done.keys == 0 ? Origin::kSameSource : Origin::kUnknownSource;
 }
 
@@ -144,7 +149,7 @@ Status ExportFile::resume(const Exported& done) {
       ftruncate(fileno(file_.get()), end) != 0 || fseeko(file_.get(), end, SEEK_SET) != 0) {
     return export_file_error(opened_);
   }
-  mark_.write(source_);
+  mark_.write(source_ + snapshot_);
   return Status::ok();
 }
 

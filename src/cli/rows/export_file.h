@@ -21,18 +21,22 @@ struct Exported {
 uint32_t row_checksum(std::string_view key, std::string_view value, uint32_t before);
 
 /// Call create(), or reopen() and then resume(). The file is locked, so that two exports never
-/// write to the same one. Until publish(), FILE.partial.source records the keyspace and the prefix.
+/// write to the same one. Until publish(), FILE.partial.source records the keyspace, the prefix and
+/// the snapshot.
 class ExportFile {
  public:
   /// What reopen() has found.
   enum class Origin {
+    kSameSnapshot,   ///< An unfinished export of these keys at this snapshot.
     kSameSource,     ///< An unfinished export of these keys, or nothing.
     kUnknownSource,  ///< An unfinished export, without a record of its keyspace and prefix.
     kMaybeFinished,  ///< FILE, ending with a whole row. Version 0.2.0 also leaves unfinished ones
                      ///< so.
   };
 
-  ExportFile(std::string path, RowFormat format, const std::string& keyspace, std::string prefix);
+  /// `snapshot_id` is empty unless the snapshot outlives the command.
+  ExportFile(std::string path, RowFormat format, const std::string& keyspace, std::string prefix,
+             const std::string& snapshot_id);
 
   Status create();
   /// Reads the earlier export into `done`, and does not change it.
@@ -49,6 +53,7 @@ class ExportFile {
   const RowFormat format_;
   const std::string prefix_;
   const std::string source_;
+  const std::string snapshot_;  ///< Follows `source_` in the mark.
   const MarkFile mark_;
   std::string opened_;  ///< The name under which reopen() has found the file.
   File file_;

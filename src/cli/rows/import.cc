@@ -3,15 +3,18 @@
 
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
+#include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <absl/time/clock.h>
 
 #include <algorithm>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "base/typed_text.h"
 #include "cli/rows/import_pipeline.h"
 #include "cli/rows/mark_file.h"
 #include "cli/rows/sorted_rows.h"
@@ -87,18 +90,24 @@ class ImportMark {
   const std::string subject_;
 };
 
+RowNote repeated_key_note(const std::string& row, const std::string& key) {
+  return {row + ": the key \"" + printable(key.substr(0, 100)) +
+              "\" appears more than once, and its last row wins",
+          risks::kDuplicateKeys};
+}
+
 /// Finds rows that overwrite earlier rows. To bound its memory, it remembers only the hashes of the
 /// first keys.
 class RepeatedKeys {
  public:
   /// False if the key has certainly not come before.
-  bool add(const std::string& key) {
+  bool add(const std::string& key, uint64_t line) {
     const bool is_greatest = key > greatest_;
     if (is_greatest) greatest_ = key;
     is_sorted_ = is_sorted_ && (is_greatest || key == greatest_);
     const size_t hash = std::hash<std::string>()(key);
     if (hashes_.contains(hash)) {
-      if (count_++ == 0) first_ = key;
+      if (!first_) first_ = repeated_key_note("line " + std::to_string(line), key);
       return true;
     }
     if (hashes_.size() >= kKeysMax) {
@@ -110,29 +119,16 @@ class RepeatedKeys {
   }
   /// True if no key was less than the one before it.
   bool is_sorted() const { return is_sorted_; }
-  std::vector<std::string> notes() const {
-    std::vector<std::string> texts;
-    if (count_ > 0) {
-      texts.push_back("the key \"" + printable(first_.substr(0, 100)) +
-                      "\" appears more than once, and its last row wins; rows that repeat a key: " +
-                      std::to_string(count_));
-    }
-    if (may_have_missed_) {
-      texts.push_back("only the first " + std::to_string(kKeysMax) +
-                      " keys were checked for duplicates, because the later ones are not strictly "
-                      "ascending; the last row of a key wins");
-    }
-    return texts;
-  }
+  const std::optional<RowNote>& first() const { return first_; }
+  bool may_have_missed() const { return may_have_missed_; }
 
  private:
   static constexpr size_t kKeysMax = 900'000;
 
   absl::flat_hash_set<size_t> hashes_;
-  uint64_t count_ = 0;
   bool may_have_missed_ = false;
   bool is_sorted_ = true;
-  std::string first_;
+  std::optional<RowNote> first_;
   std::string greatest_;
 };
 
@@ -173,31 +169,23 @@ class ExpiringRows {
   size_t bytes_ = 0;
 };
 
+using Risks = std::set<std::string_view>;
+
 class Import {
  public:
   Import(Session& session, TwoPassFile& file, std::string path, RowFormat format,
-         std::string encoding)
+         std::string encoding, Risks accepted)
       : session_(session),
         file_(file),
         path_(std::move(path)),
         format_(format),
-        encoding_(std::move(encoding)) {}
+        encoding_(std::move(encoding)),
+        accepted_(std::move(accepted)) {}
 
   Exit run(bool continues) {
     RepeatedKeys repeated;
-    const Exit checked = for_each_row(true, [&](const Row& row) {
-      ++total_;
-      if (repeated.add(row.key) && !expiring_.add(row, total_)) {
-        return session_.refuse_usage(path_ +
-                                     ": too many rows that expire may repeat a key; sort "
-                                     "the file by key and keep one row per key");
-      }
-      checksum_ = crc32c(row.value, crc32c(row.key, checksum_));
-      sort_bytes_ += SortedRows::bytes_of(row);
-      return Exit::kOk;
-    });
+    const Exit checked = check_rows(repeated);
     if (checked != Exit::kOk) return session_.fail(checked, "nothing was imported");
-    for (const std::string& note : repeated.notes()) session_.complain(path_ + ": " + note);
     if (total_ == 0) {
       session_.complain(path_ +
                         " has no rows; if it is an export, check that the export succeeded");
@@ -248,6 +236,64 @@ class Import {
   }
 
  private:
+  /// The first pass. It names all risks, so that the user needs only one more attempt.
+  Exit check_rows(RepeatedKeys& repeated) {
+    uint64_t key_bytes = 0;
+    Exit exit = for_each_row(true, [&](const Row& row, uint64_t line) {
+      ++total_;
+      if (repeated.add(row.key, line) && !expiring_.add(row, total_)) {
+        return session_.refuse_usage(path_ +
+                                     ": too many rows that expire may repeat a key; sort "
+                                     "the file by key and keep one row per key");
+      }
+      checksum_ = crc32c(row.value, crc32c(row.key, checksum_));
+      sort_bytes_ += SortedRows::bytes_of(row);
+      key_bytes += SortedRows::bytes_of(row) - row.value.size();
+      return Exit::kOk;
+    });
+    if (exit != Exit::kOk) return exit;
+    if (repeated.first()) {
+      show_note(*repeated.first());
+    } else if (repeated.may_have_missed() && !accepted_.contains(risks::kDuplicateKeys)) {
+      exit = find_repeated_key(key_bytes);
+    }
+    if (exit != Exit::kOk || refused_.empty()) return exit;
+    const std::vector<std::string> words(refused_.begin(), refused_.end());
+    return session_.refuse_usage(
+        "this could lose or misread data: correct the file, or allow it with --accept " +
+        absl::StrJoin(words, ","));
+  }
+
+  /// For more keys than RepeatedKeys remembers.
+  Exit find_repeated_key(uint64_t key_bytes) {
+    SortedRows keys(session_.environment());
+    Status status = keys.check_space(key_bytes);
+    if (status) {
+      const Exit read = for_each_checked_row([&](const Row& row, uint64_t number) {
+        status = keys.add({row.key, "", std::nullopt, 0}, number);
+        return status ? Exit::kOk : Exit::kFailure;
+      });
+      if (status && read != Exit::kOk) return read;
+    }
+    std::string previous;
+    if (status) {
+      status = keys.for_each([&](const Row& row, uint64_t number) {
+        if (std::exchange(previous, row.key) != row.key) return true;
+        show_note(repeated_key_note("row " + std::to_string(number), row.key));
+        return false;
+      });
+    }
+    if (!status)
+      show_note({"duplicate keys cannot be ruled out: " + status.message(), risks::kDuplicateKeys});
+    return Exit::kOk;
+  }
+
+  void show_note(const RowNote& note) {
+    const std::string risk = note.risk.empty() ? "" : " (" + std::string(note.risk) + ")";
+    session_.complain(path_ + ": " + note.text + risk);
+    if (!note.risk.empty() && !accepted_.contains(note.risk)) refused_.insert(note.risk);
+  }
+
   Exit report(Exit exit, uint64_t skipped, const ImportMark& mark) {
     session_.show_progress("");
     if (expired_ > 0) {
@@ -281,13 +327,13 @@ class Import {
     return text;
   }
 
-  Exit for_each_row(bool shows_notes, const std::function<Exit(const Row&)>& take) {
+  Exit for_each_row(bool shows_notes, const std::function<Exit(const Row&, uint64_t line)>& take) {
     LineReader lines(file_.from_start(), encoding_);
     const auto reader = RowReader::create(format_, lines);
     for (;;) {
       const auto row = reader->next();
-      for (const std::string& note : std::exchange(reader->notes, {})) {
-        if (shows_notes) session_.complain(path_ + ": " + note);
+      for (const RowNote& note : std::exchange(reader->notes, {})) {
+        if (shows_notes) show_note(note);
       }
       if (row && !*row) return Exit::kOk;
       // A day of grace, for a clock that differs from that of the exporting cluster.
@@ -297,7 +343,7 @@ class Import {
             (row ? "expires_at is more than a year from now: choose an earlier time, or none"
                  : row.status().message()));
       }
-      if (const Exit exit = take(**row); exit != Exit::kOk) return exit;
+      if (const Exit exit = take(**row, reader->line); exit != Exit::kOk) return exit;
     }
   }
 
@@ -308,7 +354,7 @@ class Import {
   Exit for_each_checked_row(const TakeRow& take) {
     uint64_t number = 0;
     uint32_t checksum = 0;
-    const Exit exit = for_each_row(false, [&](const Row& row) {
+    const Exit exit = for_each_row(false, [&](const Row& row, uint64_t /*line*/) {
       checksum = crc32c(row.value, crc32c(row.key, checksum));
       return take(row, ++number);
     });
@@ -390,6 +436,8 @@ class Import {
   const std::string path_;
   const RowFormat format_;
   const std::string encoding_;
+  const Risks accepted_;
+  Risks refused_;
   ExpiringRows expiring_;
   std::optional<SortedRows> sorted_;  ///< Empty if the rows are written in the order of the file.
   uint64_t total_ = 0;
@@ -408,12 +456,21 @@ Exit run_import(Session& session, const Arguments& arguments) {
     return session.refuse_usage(path +
                                 " is an unfinished export: finish it with export --continue");
   }
+  Risks accepted;
+  for (const std::string_view word : typed_list(arguments.text("accept"))) {
+    if (!word.empty() && std::ranges::count(risks::kAll, word) == 0) {
+      const std::vector<std::string> words(std::begin(risks::kAll), std::end(risks::kAll));
+      return session.refuse_usage("--accept takes some of " + absl::StrJoin(words, ", "));
+    }
+    accepted.insert(word);
+  }
   Result<TwoPassFile> file = TwoPassFile::open(path);
   if (!file) return session.refuse_usage(file.status().message());
   if (!arguments.has("format") && *format != RowFormat::kCsv && !path.ends_with(".jsonl")) {
     format = guess_row_format(*file, encoding);
   }
-  return Import(session, *file, path, *format, encoding).run(arguments.has("continue"));
+  return Import(session, *file, path, *format, encoding, std::move(accepted))
+      .run(arguments.has("continue"));
 }
 
 }  // namespace
@@ -428,6 +485,8 @@ Command import_command() {
           {kRowFormatOption,
            {"encoding", "NAME",
             "the encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},
+           {"accept", "RISKS",
+            "allow the losses that a refusal has named, such as duplicate-keys,lost-flags"},
            {"continue", "", "skip the rows that an interrupted import has written"}},
           run_import,
           kShowsGroup};

@@ -141,7 +141,7 @@ class JsonDocumentReader final : public RowReader {
       return bad_document("the input ends within the list of keys; export the keys again");
     }
     if (std::exchange(has_more_, false)) {
-      notes.emplace_back("etcd has more keys than this export; to get all, leave out --limit");
+      notes.push_back({"etcd has more keys than this export; to get all, leave out --limit"});
     }
     decoder_.note_losses();
     return std::optional<Row>();

@@ -33,6 +33,28 @@ struct RowFields {
   Result<Row> to_row() &&;
 };
 
+/// The words of `import --accept`. Each allows one way to lose or misread data.
+namespace risks {
+inline constexpr std::string_view kNoLineEnd = "no-line-end";
+inline constexpr std::string_view kDuplicateKeys = "duplicate-keys";
+inline constexpr std::string_view kSkippedText = "skipped-text";
+inline constexpr std::string_view kDamagedCells = "damaged-cells";
+inline constexpr std::string_view kNoExpiry = "no-expiry";
+inline constexpr std::string_view kBase64AsText = "base64-as-text";
+inline constexpr std::string_view kLostFlags = "lost-flags";
+inline constexpr std::string_view kLostSessions = "lost-sessions";
+inline constexpr std::string_view kLostNamespaces = "lost-namespaces";
+inline constexpr std::string_view kAll[] = {kNoLineEnd,    kDuplicateKeys, kSkippedText,
+                                            kDamagedCells, kNoExpiry,      kBase64AsText,
+                                            kLostFlags,    kLostSessions,  kLostNamespaces};
+}  // namespace risks
+
+/// For the user: what a file has that is not imported, or that could be read in another way.
+struct RowNote {
+  std::string text;
+  std::string_view risk{};  ///< If there is one, the file is imported only if the user accepts it.
+};
+
 class RowReader {
  public:
   /// `lines` must outlive it. With kJsonLines, it also reads the exports of Consul and etcd.
@@ -44,8 +66,7 @@ class RowReader {
 
   /// Where the row that next() has returned or refused last begins.
   uint64_t line = 0;
-  /// For the user: what the file has that is not imported, or that could be read in another way.
-  std::vector<std::string> notes;
+  std::vector<RowNote> notes;
 };
 
 std::unique_ptr<RowReader> make_csv_reader(LineReader& lines);

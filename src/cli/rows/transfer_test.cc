@@ -196,7 +196,7 @@ TEST_F(TransferTest, Tables_AsPeopleSaveThem_AreImported) {
       "key, value\na, \"x, \"\"y\"\"\nz\"\nÅrhus , €\n",
   };
   for (const std::string& table : tables) {
-    succeed({"import", write_file(table)});
+    succeed({"import", write_file(table), "--accept", "skipped-text,no-line-end"});
     EXPECT_EQ(take_stored(), expected) << table;
   }
   succeed({"import", write_file(kTableInWindows1252), "--encoding", "windows-1252"});
@@ -269,12 +269,13 @@ TEST_F(TransferTest, JsonLinesNamedCsv_GetAHint) {
   EXPECT_THAT(refusal_of({"import", path}), HasSubstr("--format jsonl"));
 }
 
-TEST_F(TransferTest, Guess_GetsANote) {
+TEST_F(TransferTest, Guess_GetsANote_AndIsRefusedIfItMayLoseData) {
   const struct {
     std::string input;
     const char* key;  ///< Null: nothing is stored.
     const char* value;
     const char* note;
+    std::string risk{};
   } cases[] = {
       {"key\tvalue\na\t\"blue\"\n", "a", "blue", "line 2, and any like it: the quotes around"},
       {"key\tvalue\na\t\"\nb\t\"\n", "a", "\nb\t", "one cell of several lines"},
@@ -283,30 +284,45 @@ TEST_F(TransferTest, Guess_GetsANote) {
       {"key,value\na, 1\n", "a", " 1", "the spaces around a cell are stored"},
       {"key,value\na,\"1\r\n2\"\n", "a", "1\n2", "without its carriage return"},
       {"key,value\n//a,1\n", "//a", "1", "looks like a comment"},
-      {"key,,value\na,x,1\n", "a", "1", "its column has no name"},
+      {"key,,value\na,x,1\n", "a", "1", "its column has no name", "skipped-text"},
       {"key,value,ttl\na,1\n", "a", "1", "fewer cells than the header"},
-      {"key,value\na,1\na,2\n", "a", "2", R"(the key "a" appears more than once)"},
+      {"key,value\na,1\na,2\n", "a", "2", R"(line 3: the key "a" appears more than once)",
+       "duplicate-keys"},
+      {"b,2\nkey,value\na,1\n", "a", "1", "above line 2", "skipped-text"},
+      {kExportHeader + "a,1.2E+11,,,\n", "a", "1.2E+11", "line 2", "damaged-cells"},
+      {kExportHeader + "a,\ufffd,,,\n", "a", "\ufffd", "U+FFFD", "damaged-cells"},
       {kExportHeader + "a,\"1,,,\nb,2\",,,\n", "a", "1,,,\nb,2", "one cell of several lines"},
       {kExportHeader + "a,\"'-x,y'\",,,\n", "a", "-x,y'", "the apostrophe that export has added"},
       {kExportHeader + "\"a\",,,,\n", "a", "", "an empty value is stored"},
       {"key,value\na,\n", "a", "", "an empty value is stored"},
-      {"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", nullptr, "", "its last row wins"},
+      {"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", nullptr, "", "its last row wins",
+       "duplicate-keys"},
       {"key,value,expires_at\na,1,2001-01-01 00:00:00+00\n", nullptr, "", "expired rows are"},
-      {"key,value,key_base64,value_base64\na,1,,\n", "a", "1", "expires_at is missing"},
-      {"key,value\na,12", "a", "12", "the last row has no line end"},
+      {"key,value,key_base64,value_base64\na,1,,\n", "a", "1", "expires_at is missing",
+       "no-expiry"},
+      {"key,value\na,12", "a", "12", "the last row has no line end", "no-line-end"},
       {"key,value\na,1.23457E+11\n", "a", "1.23457E+11", "a spreadsheet has rounded"},
       {"key,value\na,#NAME?\n", "a", "#NAME?", "a spreadsheet has rounded"},
       {kExportHeader + "a,7,,,\n", "a", "7", "a spreadsheet may have reformatted"},
       {kExportHeader + "a,02-Jan,,,\n", "a", "02-Jan", "a spreadsheet may have reformatted"},
       {"key\tvalue\na\t\\N\n", "a", "\\N", "a database's null"},
       {"key,value\na,\ufffd\n", "a", "\ufffd", "U+FFFD"},
-      {"key,flags,value\na,0,YQ==\n", "a", "YQ==", "if they are base64"},
-      {"key,value,c,d,e,f,g,h,i,j,k,l,m\na,1\n", "a", "1", "further columns that are skipped: 1"},
+      {"key,flags,value\na,0,YQ==\n", "a", "YQ==", "if they are base64",
+       "base64-as-text,skipped-text"},
+      {"key,value,c,d,e,f,g,h,i,j,k,l,m\na,1\n", "a", "1", "further columns that are skipped: 1",
+       "skipped-text"},
       {"key,value\n", nullptr, "", "has no rows"},
       {"", nullptr, "", "has no rows"},
   };
   for (const auto& each : cases) {
-    EXPECT_THAT(succeed({"import", write_file(each.input)}).err, HasSubstr(each.note));
+    std::vector<std::string> words = {"import", write_file(each.input)};
+    if (!each.risk.empty()) {
+      EXPECT_THAT(refusal_of({"import", words[1], "--accept", "lost-flags"}),
+                  HasSubstr("--accept " + each.risk + "\n"));
+      EXPECT_THAT(take_stored(), IsEmpty());
+      words.insert(words.end(), {"--accept", each.risk});
+    }
+    EXPECT_THAT(succeed(words).err, HasSubstr(each.note));
     Pairs expected;
     if (each.key != nullptr) expected[each.key] = each.value;
     EXPECT_EQ(take_stored(), expected) << each.input;
@@ -332,12 +348,33 @@ TEST_F(TransferTest, ExportsOfOtherStores_AreDecoded_AndLossesAreNamed) {
        R"({"key":"Yg==","mod_revision":"3","value":"AP8="})",
        "export of etcd: keys and values are decoded from base64"}};
   for (const auto& [input, note] : cases) {
-    EXPECT_THAT(succeed({"import", write_file(input)}).err, HasSubstr(note));
+    const char* risks = "lost-flags,lost-sessions,lost-namespaces,duplicate-keys";
+    EXPECT_THAT(succeed({"import", write_file(input), "--accept", risks}).err, HasSubstr(note));
     EXPECT_EQ(take_stored(), (Pairs{{"a\"}/", ""}, {"b", "\0\xff"s}})) << input;
   }
   for (const char* empty : {"[]\n", R"({"header":{"revision":1}})"}) {
     EXPECT_THAT(succeed({"import", write_file(empty)}).err, HasSubstr("has no rows"));
   }
+}
+
+TEST_F(TransferTest, FieldsOfConsul_AreNotDroppedUnasked) {
+  const std::pair<std::string, std::string> cases[] = {
+      {kConsulExport, "lost-flags"},
+      {R"([{"Key":"b","Flags":0,"Value":"AP8=","Session":"adf4"}])", "lost-sessions"},
+      {R"({"key":"b","flags":0,"value":"AP8=","partition":"shop"})", "lost-namespaces"}};
+  for (const auto& [input, risk] : cases) {
+    EXPECT_THAT(refusal_of({"import", write_file(input)}), HasSubstr("--accept " + risk + "\n"));
+  }
+  EXPECT_THAT(refusal_of({"import", path_of("input"), "--accept", "all"}), HasSubstr("some of"));
+  EXPECT_THAT(server_.cluster.calls(), IsEmpty());
+}
+
+TEST_F(TransferTest, DuplicateKey_BeyondThoseInMemory_IsRefused) {
+  std::string table = "key,value\n";
+  for (int i = 0; i < 900'001; ++i) table += std::to_string(i) + ",v\n";
+  EXPECT_THAT(refusal_of({"import", write_file(table + "900000,w\n")}),
+              HasSubstr(R"(row 900002: the key "900000" appears more than once)"));
+  EXPECT_THAT(server_.cluster.calls(), IsEmpty());
 }
 
 TEST_F(TransferTest, ExportOfAnotherStore_ThatIsCutAnywhere_IsRefused) {
@@ -387,7 +424,8 @@ TEST_F(TransferTest, RowsBeforeTheLastOfAKey_ExpireWithIt) {
   ASSERT_GT(std::strftime(soon, sizeof soon, "%FT%T.5+00:00", gmtime_r(&in_an_hour, &fields)), 0u);
   const std::string path =
       write_file("key,value,expires_at\na,1,\nb,1,\na,2,2001-01-01T00:00:00Z\nb,2,"s + soon + "\n");
-  const json::value result = parse_json(succeed({"import", path, "-o", "json"}).out);
+  const json::value result =
+      parse_json(succeed({"import", path, "--accept", "duplicate-keys", "-o", "json"}).out);
   EXPECT_EQ(result.at("imported"), 2);
   EXPECT_EQ(result.at("expired"), 2);
   EXPECT_EQ(take_stored(), (Pairs{{"b", "2"}}));
@@ -453,7 +491,7 @@ TEST_F(UnsortedImportTest, Rows_AreWrittenByKey_AndTheLastOfAKeyWins) {
   setenv("TMPDIR", path_of("missing").c_str(), 1);
   const std::string path =
       write_rows(0, "k1999,last,\nk3000,gone,2001-01-01T00:00:00Z\nk1000,last,\n");
-  const Ended ended = succeed({"import", path, "-o", "json"});
+  const Ended ended = succeed({"import", path, "--accept", "duplicate-keys", "-o", "json"});
   EXPECT_THAT(ended.err, testing::Not(HasSubstr("cannot sort")));
   EXPECT_EQ(parse_json(ended.out).at("imported"), 3'001);
   EXPECT_EQ(parse_json(ended.out).at("expired"), 2);
