@@ -110,7 +110,20 @@ Exit run_user_set(Session& session, const Arguments& arguments) {
     return session.judge(*former.failure()).exit;
   const bool withdraws_nothing = keeps_all_access(former, grants);
   const json::object body{{"grants", std::move(grants)}};
-  const Exit exit = session.call(with_conditions(client_api::put_user(user, body), arguments)).exit;
+  const client::Request plain =
+      with_conditions(client_api::put_user(user, body), arguments).request;
+  // What was read decides whether this is a withdrawal, so the user must not change in between.
+  client::Request guarded = plain;
+  const bool is_unconditional = !arguments.has("if-match") && !arguments.has("if-none-match");
+  const bool is_new =
+      is_unconditional && !former && client_api::has_code(*former.failure(), "no_such_user");
+  const std::string etag(former.response().field("ETag"));
+  if (is_new) guarded.fields.push_back({"If-None-Match", "*"});
+  if (is_unconditional && !etag.empty()) guarded.fields.push_back(if_match_field(etag));
+  Result<client::Response> response = session.send_write(std::move(guarded));
+  // A node of 0.5.0 refuses the header, and its 404 does not reveal its release.
+  if (is_new && response && response->status == 400) response = session.send_write(plain);
+  const Exit exit = session.judge_write(std::move(response)).exit;
   if (withdraws_nothing) session.take_unconfirmed();
   return exit;
 }

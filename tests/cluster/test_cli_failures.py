@@ -154,6 +154,15 @@ def test_GroupSet_ChecksTheQuotaAgain_IfTheStoreHasChanged():
     assert done.returncode == USAGE and "the store uses" in done.stderr
 
 
+def test_UserSet_DoesNotReplaceWhatItHasNotRead():
+    present = answer(200, grants=[]).replace("\r\n", '\r\nETag: "a"\r\n', 1)
+    for former, header, value in [(present, "If-Match", '"a"'),
+                                  (problem(404, "no_such_user"), "If-None-Match", "*")]:
+        done, requests = run("user set ada monitor", former, problem(412, "precondition_failed"))
+        assert done.returncode == 4
+        assert [request.headers[header] for request in requests] == [None, value]
+
+
 def test_AnswerOfAProxy_IsNotBelieved():
     page = "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 2\r\n\r\nhi"
     for command, given, status in [
