@@ -17,7 +17,7 @@ mr_module(cli COLD
           location_commands.cc restore_texts.cc
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
           snapshot_commands.cc snapshot_use.cc option_rules.cc copy_journal.cc
-          backup_record_commands.cc backup_status.cc
+          backup_record_commands.cc backup_status.cc one_cluster.cc
   DEPS mr_responses mr_client mr_client_api mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_agent mr_security mr_env mr_env_posix CLI11::CLI11
                absl::strings absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)

@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "cli/session.h"
 #include "client/access.h"
+#include "client/api/cluster.h"
 #include "client/api/keys.h"
 #include "client/caller.h"
 
@@ -176,12 +177,39 @@ double milliseconds(uint64_t ns) {
   return std::round(static_cast<double>(ns) / 1e4) / 100;  // Two digits are enough.
 }
 
+Exit check_keys_are_unused(Session& session) {
+  bool has_keys = false;
+  std::string token;
+  do {
+    auto page = session.read(client_api::scan_keys(session.group())
+                                 .with_parameter("limit", "1")
+                                 .with_parameter("keys_only", "true")
+                                 .with_key("prefix", "bench/")
+                                 .with_parameter("page_token", token));
+    if (!page) return page.exit;
+    has_keys = !page->items->empty();
+    token = page->next_page_token.value_or("");
+  } while (!has_keys && !token.empty());
+  if (!has_keys) return Exit::kOk;
+  return session.fail(Exit::kPrecondition,
+                      "keys below bench/ exist, so nothing was written. If they are from an "
+                      "earlier benchmark, add --overwrite");
+}
+
+Exit check_target(Session& session, const Arguments& arguments) {
+  const Answer alive = session.read(client_api::get_livez());
+  const Exit exit = alive ? session.require_one_cluster(alive.response) : alive.exit;
+  return exit != Exit::kOk || arguments.has("overwrite") ? exit : check_keys_are_unused(session);
+}
+
 Exit bench(Session& session, const Arguments& arguments, bool writes) {
   const auto connections = number_option(session, arguments, "connections", 64, 10'000);
   const auto seconds = number_option(session, arguments, "seconds", 10, 86'400);
   const auto value_bytes = number_option(session, arguments, "value-bytes", 128, 8 << 20);
   const auto keys = number_option(session, arguments, "keys", 100'000, UINT64_MAX);
   if (!connections || !seconds || !value_bytes || !keys) return Exit::kUsage;
+  if (const Exit exit = writes ? check_target(session, arguments) : Exit::kOk; exit != Exit::kOk)
+    return exit;
 
   const BenchOptions options{
       writes, arguments.has("conditional"), *connections, *seconds, *value_bytes, *keys};
@@ -230,6 +258,7 @@ std::vector<Command> bench_commands() {
   };
   std::vector<OptionSpec> writes = load;
   writes.push_back(conditional);
+  writes.push_back({"overwrite", "", "run although keys below \"bench/\" exist, and replace them"});
   return {
       {"bench put",
        "Measures writes, sent as fast as the cluster accepts them.",

@@ -12,7 +12,9 @@
 #include "base/typed_text.h"
 #include "cli/credentials.h"
 #include "cli/exit_cleanup.h"
+#include "cli/one_cluster.h"
 #include "client/api/cluster.h"
+#include "client/api/keys.h"
 #include "client/problem.h"
 #include "responses/problem.h"
 
@@ -57,6 +59,13 @@ std::string next_step(const std::string& failure, const client::Options& options
              ? "Name the certificate authority (CA) of the server with --cacert FILE"
              : "Check that --cacert FILE has the CA of the server, and that the certificate names "
                "this host";
+}
+
+bool is_ordinary_write(const client::Request& request, const std::string& group) {
+  const std::string keyspace = client_api::keyspace_path(group);
+  return request.target.starts_with(keyspace + "/kv/") ||
+         request.target.starts_with(keyspace + "/kv?key_base64=") ||
+         request.target.starts_with(keyspace + "/txn");
 }
 
 }  // namespace
@@ -123,6 +132,13 @@ void Session::spread_load() {
   access.starts_at_random = true;
   client_ = client::make_client(env_, std::move(access), options_.client);
   has_chosen_endpoint_ = false;
+  is_cluster_settled_ = true;
+}
+
+Exit Session::require_one_cluster(const client::Response& first) {
+  is_cluster_settled_ = true;
+  const Status checked = check_one_cluster(env_, access_, first);
+  return checked ? Exit::kOk : fail(Exit::kUnavailable, checked.message());
 }
 
 Result<client::Response> Session::send_write(client::Request request) {
@@ -131,6 +147,12 @@ Result<client::Response> Session::send_write(client::Request request) {
   if (access_.may_have_alternatives() && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(client_api::get_livez().request);
     if (!alive) return alive.status();
+    // Writes of keys must stay fast, so they ask the other endpoints only if the first is down.
+    const bool is_usual = is_ordinary_write(request, options_.group) &&
+                          alive->endpoint == access_.endpoints.front().to_string();
+    if (!std::exchange(is_cluster_settled_, true) && !is_usual) {
+      MR_RETURN_IF_ERROR(check_one_cluster(env_, access_, *alive));
+    }
   }
   return client_->call(std::move(request));
 }

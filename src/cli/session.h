@@ -123,6 +123,9 @@ class Session {
   Answer judge(Result<client::Response> response);
   /// Those that the responses to this command have named, for conclude_withdrawal().
   UnconfirmedNodes take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
+  /// For a command that writes many keys: refuses endpoints of two clusters, as send_write() does
+  /// for an administrative request. `first` is the response that has chosen the cluster.
+  Exit require_one_cluster(const client::Response& first);
   /// After a failure: the next write first looks for an endpoint that answers.
   void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
@@ -187,6 +190,7 @@ class Session {
   std::unique_ptr<client::Client> client_;
   std::string progress_;  ///< The last text shown.
   bool has_chosen_endpoint_ = false;
+  bool is_cluster_settled_ = false;
   UnconfirmedNodes unconfirmed_;
 };
 

@@ -98,6 +98,9 @@ def test_Bench_CountsAMissingGroupAsFailure_ButNotAMissingKey(new_cluster, ctl):
     for verb in ("get", "put"):
         report = json.loads(ctl("bench", verb, *options, endpoints=node.url))
         assert report["requests"] > 0 and report["failed"] == 0
+    ctl("bench", "put", *options, endpoints=node.url, status=4)
+    options += ("--overwrite",)
+    ctl("bench", "put", *options, endpoints=node.url)
     shown = ctl("-g", "9", "bench", "put", *options, endpoints=node.url, status=FAILURE)
     assert json.loads(shown)["requests"] == 0
 

@@ -45,6 +45,20 @@ def test_ClusterId_KeepsAWriteFromAnotherCluster(new_cluster: NewCluster, ctl: L
     assert finish(ctl(other, "get", "k"))[0] == NOT_FOUND
 
 
+def test_EndpointsOfTwoClusters_StopAChange(new_cluster: NewCluster, ctl: Launcher) -> None:
+    ours, other = new_cluster().start(1), new_cluster().start(1)
+    down, mixed = f"127.0.0.1:{PORTS.take()}", f"{other[1].url},{ours[1].url}"
+    grant = ("user", "set", "ada", "monitor")
+    for endpoints, words in [(mixed, grant), (mixed, ("del", "--prefix", "k")),
+                             (mixed, ("bench", "put")), (f"{down},{mixed}", ("put", "k", "v"))]:
+        status, _, err = finish(ctl(ours, "--endpoints", endpoints, *words))
+        assert status == UNAVAILABLE and id_of(ours[1]) in err and id_of(other[1]) in err
+    assert finish(ctl(ours, "--endpoints", mixed, "--cluster-id", id_of(ours[1]), *grant))[0] == 0
+    assert finish(ctl(ours, "--endpoints", f"{ours[1].url},{down}", *grant))[0] == 0
+    for words in ("get", "k"), ("user", "show", "ada"):
+        assert finish(ctl(other, *words))[0] == NOT_FOUND
+
+
 @pytest.mark.long
 def test_LongCommands_End_WhenTheirClusterIsReplaced(
     new_cluster: NewCluster, ctl: Launcher

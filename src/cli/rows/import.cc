@@ -193,6 +193,8 @@ class Import {
     // A cluster that cannot be reached at all is not waited for.
     const Answer alive = session_.call(client_api::get_livez());
     if (!alive) return alive.exit;
+    if (const Exit exit = session_.require_one_cluster(alive.response); exit != Exit::kOk)
+      return exit;
     const ImportMark mark(path_, checksum_,
                           std::to_string(total_) + " " +
                               client_api::keyspace_path(session_.group()) + " " + endpoints_text());
