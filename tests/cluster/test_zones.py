@@ -163,6 +163,7 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataBlocksAProcedure(
     ctl(one, "backup", "verify", str(tmp_path / "backup"))
     for node_id in (4, 3):
         ctl(one, "node", "remove", str(node_id), "--yes")
-    cluster.wait_voters(1, [1, 2])
+    # The group has started again with one voter, and a second node gets no vote.
+    cluster.wait_voters(1, [1])
     one.write(1, "key", "value")
     assert get_json(cluster[2], "/v1/nodes/2/set-aside")["copies"] == []
