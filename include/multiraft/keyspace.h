@@ -45,7 +45,7 @@ struct KeyWriteOptions {
   /// the group may have forgotten then fails with kUnknownOutcome. With 0, it is applied again.
   uint64_t first_attempt = 0;
   /// For a put: an existing key keeps its expiry time, and `ttl_seconds` applies only to a new key.
-  /// kUnsupported until all nodes are upgraded.
+  /// Without `ttl_seconds` or a condition on the key, a missing key gives kNotFound.
   bool keep_ttl = false;
 };
 

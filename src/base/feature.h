@@ -74,6 +74,7 @@ enum class Feature : uint32_t {
   kFeedProgress = 7,         ///< Only the consumer of a lost feed clears its alarm.
   kRegistryLeases = 7,       ///< A node that cannot confirm its registry refuses users.
   kReplacedDisks = 7,        ///< A node that is in no explicit group survives the loss of its disk.
+  kStrictPuts = 7,           ///< A put that keeps its TTL, and has none, fails for a missing key.
   kMarkedPageTokens = 7,     ///< The page token of a scan says whether it read a snapshot.
 };
 

@@ -103,22 +103,22 @@ class Batch : public std::enable_shared_from_this<Batch> {
     for (const size_t place : part.places) transaction.then.push_back(operations_[place]);
     const auto repeat =
         scope_.caller.forwarded ? RangeCaller::Repeat::kNothing : RangeCaller::Repeat::kUnreached;
-    scope_.ranges.call(
-        scope_.caller, transaction_request(transaction, kv::encode_transaction(transaction)),
-        repeat,
-        [self = shared_from_this(), part = std::move(part), reads,
-         writes = transaction.writes()](RangeReply reply) mutable {
-          MR_ASSERT(!reads || self->reading_ > 0);
-          self->reading_ -= reads ? 1 : 0;
-          if (reply.is_ok()) {
-            self->take(part, writes, reply_as<service::WriteAnswer>(std::move(reply)));
-          } else if (writes && self->may_wait_for_pacing(reply.error())) {
-            self->postpone(std::move(part));
-          } else {
-            self->refused(std::move(part), reply);
-          }
-          self->run_queued();
-        });
+    SharedBytes command = transaction_command(transaction, scope_.ranges.peers.cluster_version());
+    scope_.ranges.call(scope_.caller, transaction_request(transaction, std::move(command)), repeat,
+                       [self = shared_from_this(), part = std::move(part), reads,
+                        writes = transaction.writes()](RangeReply reply) mutable {
+                         MR_ASSERT(!reads || self->reading_ > 0);
+                         self->reading_ -= reads ? 1 : 0;
+                         if (reply.is_ok()) {
+                           self->take(part, writes,
+                                      reply_as<service::WriteAnswer>(std::move(reply)));
+                         } else if (writes && self->may_wait_for_pacing(reply.error())) {
+                           self->postpone(std::move(part));
+                         } else {
+                           self->refused(std::move(part), reply);
+                         }
+                         self->run_queued();
+                       });
   }
 
   // Each part takes a turn of its own, so a single batch can ask for more turns than pacing gives
@@ -159,10 +159,10 @@ class Batch : public std::enable_shared_from_this<Batch> {
     queue_time_.progress();
     paced_time_.progress();
     kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.result).outcome;
-    if (std::optional<kv::AddFailure> failure = kv::add_failure_of(outcome)) {
+    if (std::optional<kv::OperationFailure> failure = kv::operation_failure_of(outcome)) {
       if (failure->position < part.places.size())
         failure->position = part.places[failure->position];
-      return fail(part, add_error(*failure));
+      return fail(part, operation_error(*failure));
     }
     auto& results = outcome.results;
     if (results.size() != part.places.size()) return fail(part, too_large());

@@ -66,7 +66,8 @@ void GroupRouter::erase(const Caller& caller, GroupId group, std::string start, 
 void GroupRouter::transact(const Caller& caller, GroupId group, const kv::Transaction& transaction,
                            Done<service::WriteAnswer> done) {
   if (auto refused = service::authorize(caller, group, transaction)) return done({*refused});
-  RangeRequest request = transaction_request(transaction, kv::encode_transaction(transaction));
+  RangeRequest request = transaction_request(
+      transaction, transaction_command(transaction, ranges_.peers.cluster_version()));
   request.group = group;
   call_range<service::WriteAnswer>(ranges_, caller, std::move(request), std::move(done));
 }

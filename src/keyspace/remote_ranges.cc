@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
 
@@ -30,8 +31,25 @@ service::Error idempotency_key_expired_error() {
       kIdempotencyKeyExpired};
 }
 
-service::Error add_error(const kv::AddFailure& failure) {
-  return {StatusCode::kInvalidArgument, failure.message(), {}, failure.reason()};
+service::Error operation_error(const kv::OperationFailure& failure) {
+  const bool is_missing = failure.cause == kv::OperationFailure::Cause::kMissingKey;
+  return {is_missing ? StatusCode::kNotFound : StatusCode::kInvalidArgument,
+          failure.message(),
+          {},
+          failure.reason()};
+}
+
+SharedBytes transaction_command(const kv::Transaction& transaction, uint32_t cluster_version) {
+  if (!has_feature(cluster_version, Feature::kStrictPuts) ||
+      (std::ranges::none_of(transaction.then, &kv::Operation::only_keeps_ttl) &&
+       std::ranges::none_of(transaction.otherwise, &kv::Operation::only_keeps_ttl))) {
+    return kv::encode_transaction(transaction);
+  }
+  kv::Transaction strict = transaction;
+  for (auto* branch : {&strict.then, &strict.otherwise}) {
+    for (kv::Operation& each : *branch) each.is_strict = each.only_keeps_ttl();
+  }
+  return kv::encode_transaction(strict);
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

@@ -29,7 +29,9 @@ inline constexpr std::string_view kIdempotencyKeyExpired = "idempotency_key_expi
 inline constexpr std::string_view kResponseExpired = "response_expired";
 
 service::Error idempotency_key_expired_error();
-service::Error add_error(const kv::AddFailure& failure);
+service::Error operation_error(const kv::OperationFailure& failure);
+/// Encodes a client's transaction, with strict puts if this cluster version allows them.
+SharedBytes transaction_command(const kv::Transaction& transaction, uint32_t cluster_version);
 
 /// The static text of a reason that another node has named; empty if requests for keys have no
 /// such.

@@ -306,7 +306,13 @@ Status Runner::run_transaction(Outcome& outcome) {
   outcome.succeeded = *succeeded;
   outcome.results.resize(branch.size());
   MR_RETURN_IF_ERROR(compute_adds(branch, reads, outcome));
-  if (fail_at_first_failed_add(outcome)) return Status::ok();
+  for (size_t i = 0; i < branch.size(); ++i) {
+    if (!must_find_key(transaction, branch[i])) continue;
+    const Result<Present> present = reads.look_for(branch[i]);
+    if (!present) return present.status();
+    if (!*present) outcome.results[i] = missing_key();
+  }
+  if (fail_at_first_failure(outcome)) return Status::ok();
   for (size_t i = 0; i < branch.size(); ++i) {
     MR_RETURN_IF_ERROR(run_operation(branch[i], reads, outcome.results[i]));
   }
@@ -538,7 +544,7 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescrip
     }
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;
-    if (add_failure_of(answer)) answer.code = ResultCode::kAddFailed;
+    if (operation_failure_of(answer)) answer.code = ResultCode::kAddFailed;
     ApplyResult rejection = rejects ? encode_outcome(answer, index) : ApplyResult();
     MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(answer), rows));
     if (rejects) return rejection;

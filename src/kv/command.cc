@@ -187,7 +187,11 @@ bool has_ttl(const Transaction& transaction) {
 }
 
 CommandKind variant_of(const Transaction& transaction) {
-  if (any_operation(transaction, is_add_hiding_sum)) return kSharingTransaction;
+  const bool shares = any_operation(transaction, is_add_hiding_sum);
+  if (any_operation(transaction, [](const Operation& o) { return o.is_strict; })) {
+    return shares ? kStrictSharingTransaction : kStrictTransaction;
+  }
+  if (shares) return kSharingTransaction;
   if (transaction.counted_keys() > 0 || any_operation(transaction, is_put_keeping_ttl)) {
     return kExtendedTransaction;
   }
@@ -371,11 +375,18 @@ bool is_checkpoint(std::string_view payload) {
 
 bool is_extended(std::string_view payload) {
   return encoded_kind(payload) == kExtendedTransaction || encoded_kind(payload) == kExtendedStep ||
-         is_sharing(payload);
+         is_sharing(payload) || is_strict(payload);
 }
 
 bool is_sharing(std::string_view payload) {
-  return encoded_kind(payload) == kSharingTransaction || encoded_kind(payload) == kSharingStep;
+  const CommandKind kind = encoded_kind(payload);
+  return kind == kSharingTransaction || kind == kSharingStep || kind == kStrictSharingTransaction ||
+         kind == kStrictStep;
+}
+
+bool is_strict(std::string_view payload) {
+  const CommandKind kind = encoded_kind(payload);
+  return kind == kStrictTransaction || kind == kStrictSharingTransaction || kind == kStrictStep;
 }
 
 bool has_add(std::string_view payload) {
@@ -467,6 +478,7 @@ uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
   if (is_fence_command(payload)) return version_of(Feature::kWriteFences);
+  if (is_strict(payload)) return version_of(Feature::kStrictPuts);
   if (is_sharing(payload)) return version_of(Feature::kSharedLocks);
   const Stamp stamp = stamp_of(payload).value_or(Stamp());
   if (is_load(payload) && is_rising_load(stamp)) return version_of(Feature::kRisingLoads);

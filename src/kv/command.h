@@ -71,7 +71,7 @@ enum class ResultCode : uint64_t {
   /// Outcome::revision is a time that the group would accept as Stamp::first_attempt.
   kForgotten = 12,
   kResponseDropped = 13,  ///< An earlier attempt was applied, but its results are no longer kept.
-  kAddFailed = 14,        ///< Nothing changed. See add_failure_of() in counter.h.
+  kAddFailed = 14,        ///< Nothing changed. See operation_failure_of() in counter.h.
   kRestoring = 15,        ///< A restore has closed one of the keys: nothing changed.
   /// A write fence has closed one of the keys: nothing changed. Outcome::revision is its id.
   kWriteFenced = 16,
@@ -135,7 +135,11 @@ struct Operation {
   bool keeps_ttl = false;
   /// For kAdd: the result has no sum, so the add commutes with others (txn/claim.h).
   bool hides_sum = false;
+  /// For a put that only_keeps_ttl(): see must_find_key() in counter.h. Either all such puts of a
+  /// transaction are strict or none is, because the kind of the command records it.
+  bool is_strict = false;
 
+  bool only_keeps_ttl() const { return kind == Kind::kPut && keeps_ttl && ttl_seconds == 0; }
   /// True if the operation does not need the key's row.
   bool is_blind() const { return kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl; }
   friend bool operator==(const Operation&, const Operation&) = default;
@@ -304,6 +308,8 @@ bool is_load(std::string_view payload);
 bool is_extended(std::string_view payload);
 /// True for an extended one that also needs Feature::kSharedLocks.
 bool is_sharing(std::string_view payload);
+/// True for a transaction or a step that needs Feature::kStrictPuts.
+bool is_strict(std::string_view payload);
 /// True for one that is not extended, and contains an add.
 bool has_add(std::string_view payload);
 inline bool is_store_command(std::string_view payload) {

@@ -153,6 +153,8 @@ ResultCode Decoder::transaction(CommandKind variant) {
   for (auto* branch : {&transaction.then, &transaction.otherwise}) {
     for (Operation& operation : *branch) {
       if (!decode_operation(in_, operation)) return ResultCode::kBadCommand;
+      operation.is_strict = operation.only_keeps_ttl() &&
+                            (variant == kStrictTransaction || variant == kStrictSharingTransaction);
     }
   }
   if (variant_of(transaction) != variant) return ResultCode::kBadCommand;

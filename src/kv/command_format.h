@@ -31,6 +31,10 @@ inline constexpr CommandKind kExtendedStep{37};
 // The same for cluster version 6. These may contain all of the above.
 inline constexpr CommandKind kSharingTransaction{44};
 inline constexpr CommandKind kSharingStep{45};
+// The same for cluster version 7: kinds 36, 44 and 45 with Operation::is_strict.
+inline constexpr CommandKind kStrictTransaction{49};
+inline constexpr CommandKind kStrictSharingTransaction{50};
+inline constexpr CommandKind kStrictStep{51};
 /// Takes the place of Operation::Kind::kPut if the put keeps its time to live.
 inline constexpr uint8_t kPutKeepingTtl = 5;
 /// Takes the place of Operation::Kind::kAdd if the add hides its sum.
@@ -53,10 +57,11 @@ inline CommandKind kind_of(std::string_view payload) {
   const CommandKind kind = encoded_kind(payload);
   if (kind == kPutWithOptions) return CommandKind::kPut;
   if (kind == kDeleteWithOptions) return CommandKind::kDelete;
-  if (kind == kAddingTransaction || kind == kExtendedTransaction || kind == kSharingTransaction) {
+  if (kind == kAddingTransaction || kind == kExtendedTransaction || kind == kSharingTransaction ||
+      kind == kStrictTransaction || kind == kStrictSharingTransaction) {
     return CommandKind::kTransaction;
   }
-  if (kind == kAddingStep || kind == kExtendedStep || kind == kSharingStep) {
+  if (kind == kAddingStep || kind == kExtendedStep || kind == kSharingStep || kind == kStrictStep) {
     return CommandKind::kStep;
   }
   return kind == kKeepingAbsorb ? CommandKind::kAbsorb : kind;

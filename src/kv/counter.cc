@@ -26,9 +26,27 @@ OperationResult add_to(std::string_view counter, int64_t by, Revision revision) 
           .value = SharedBytes::copy_of(std::to_string(sum))};
 }
 
-bool is_failed_add(const OperationResult& result) {
+bool is_failure(const OperationResult& result) {
+  if (result.kind == Operation::Kind::kPut) return static_cast<bool>(result.expires_at);
   return result.kind == Operation::Kind::kAdd && result.value.empty();
 }
+
+bool must_find_key(const Transaction& transaction, const Operation& operation) {
+  const auto names_key = [&](const Compare& compare) {
+    return !compare.is_count() && compare.key == operation.key;
+  };
+  if (!operation.is_strict || std::ranges::any_of(transaction.compares, names_key)) return false;
+  const auto is_first_write = [&](const std::vector<Operation>& branch) {
+    const auto first = std::ranges::find_if(branch, [&](const Operation& each) {
+      return each.kind != Operation::Kind::kGet && each.key == operation.key;
+    });
+    return first != branch.end() && &*first == &operation;
+  };
+  return is_first_write(transaction.then) || is_first_write(transaction.otherwise);
+}
+
+// The result of a successful put has no expiry time.
+OperationResult missing_key() { return {.kind = Operation::Kind::kPut, .expires_at = WallTime(1)}; }
 
 OperationResult hidden_sum() {
   return {.kind = Operation::Kind::kAdd, .value = SharedBytes::copy_of(kMissingCounter)};
@@ -38,17 +56,26 @@ bool is_hidden_sum(const OperationResult& result) {
   return result.kind == Operation::Kind::kAdd && !result.value.empty() && !result.revision;
 }
 
-std::string_view AddFailure::reason() const { return overflows ? "overflow" : "not_a_number"; }
+std::string_view OperationFailure::reason() const {
+  if (cause == Cause::kMissingKey) return "precondition_failed";
+  return cause == Cause::kOverflow ? "overflow" : "not_a_number";
+}
 
-std::string AddFailure::message() const {
+std::string OperationFailure::message() const {
+  if (cause == Cause::kMissingKey) {
+    return "cannot keep the time to live in operation " + std::to_string(position + 1) +
+           ": the key does not exist or has expired, so nothing was changed; to create the key in "
+           "that case, also give the put a ttl";
+  }
   return "cannot add in operation " + std::to_string(position + 1) + ": " +
-         (overflows ? "the sum is outside the range of a signed 64-bit integer"
-                    : "the value of the key is not a signed 64-bit integer in decimal text") +
+         (cause == Cause::kOverflow
+              ? "the sum is outside the range of a signed 64-bit integer"
+              : "the value of the key is not a signed 64-bit integer in decimal text") +
          ", so nothing was changed; put a suitable number into the key, or delete it";
 }
 
-bool fail_at_first_failed_add(Outcome& outcome) {
-  const auto failed = std::ranges::find_if(outcome.results, is_failed_add);
+bool fail_at_first_failure(Outcome& outcome) {
+  const auto failed = std::ranges::find_if(outcome.results, is_failure);
   if (failed == outcome.results.end()) return false;
   OperationResult only = *failed;
   only.revision = Revision(static_cast<uint64_t>(failed - outcome.results.begin()));
@@ -57,9 +84,13 @@ bool fail_at_first_failed_add(Outcome& outcome) {
   return true;
 }
 
-std::optional<AddFailure> add_failure_of(const Outcome& outcome) {
-  if (outcome.results.size() != 1 || !is_failed_add(outcome.results.front())) return std::nullopt;
-  return AddFailure{outcome.results.front().revision.value, outcome.results.front().found};
+std::optional<OperationFailure> operation_failure_of(const Outcome& outcome) {
+  if (outcome.results.size() != 1 || !is_failure(outcome.results.front())) return std::nullopt;
+  using enum OperationFailure::Cause;
+  const OperationResult& failed = outcome.results.front();
+  if (failed.kind == Operation::Kind::kPut)
+    return OperationFailure{failed.revision.value, kMissingKey};
+  return OperationFailure{failed.revision.value, failed.found ? kOverflow : kNotANumber};
 }
 
 }  // namespace multiraft::kv

@@ -1,7 +1,7 @@
 #pragma once
 // Counters, which are the values that Operation::Kind::kAdd accepts, and the outcome of a
-// transaction in which an add fails. All replicas must agree, so these rules are part of the format
-// (docs/formats/kv.md).
+// transaction in which an add or a strict put fails. All replicas must agree, so these rules are
+// part of the format (docs/formats/kv.md).
 
 #include <cstddef>
 #include <cstdint>
@@ -19,27 +19,37 @@ std::optional<int64_t> parse_counter(std::string_view text);
 /// The value of a key that does not exist, as an add sees it.
 inline constexpr std::string_view kMissingCounter = "0";
 
-/// The result of adding `by` to the value `counter`. It has the sum, unless is_failed_add().
+/// The result of adding `by` to the value `counter`. It has the sum, unless is_failure().
 OperationResult add_to(std::string_view counter, int64_t by, Revision revision);
-bool is_failed_add(const OperationResult& result);
+/// True for the result of a failed add, and for missing_key().
+bool is_failure(const OperationResult& result);
 /// The result of an add with Operation::hides_sum, unless it fails. It has no revision, because
 /// the add may be applied after the response.
 OperationResult hidden_sum();
 bool is_hidden_sum(const OperationResult& result);
 
-struct AddFailure {
-  size_t position = 0;     ///< Among the operations of the branch that was taken.
-  bool overflows = false;  ///< Otherwise the value is not a counter.
+/// True if `operation`, an element of one of the transaction's branches, fails unless its key is
+/// stored. That holds for a strict put, which would otherwise turn a key that has just expired into
+/// a permanent one. If the transaction compares the key, or has written it before, the client knows
+/// what the put will find.
+bool must_find_key(const Transaction& transaction, const Operation& operation);
+/// The result of such a put if the key is not stored.
+OperationResult missing_key();
 
-  /// "overflow" or "not_a_number".
+struct OperationFailure {
+  enum class Cause : uint8_t { kNotANumber, kOverflow, kMissingKey };
+  size_t position = 0;  ///< Among the operations of the branch that was taken.
+  Cause cause = Cause::kNotANumber;
+
+  /// "not_a_number", "overflow" or "precondition_failed".
   std::string_view reason() const;
   std::string message() const;
 };
 
-/// If one of the results is a failed add, turns `outcome` into kAddFailed and returns true. The
+/// If one of the results is a failure, turns `outcome` into kAddFailed and returns true. The
 /// outcome is then small, so that a group keeps it for as long as its idempotency key.
-bool fail_at_first_failed_add(Outcome& outcome);
-/// What fail_at_first_failed_add() has left in the results; nullopt for other outcomes.
-std::optional<AddFailure> add_failure_of(const Outcome& outcome);
+bool fail_at_first_failure(Outcome& outcome);
+/// What fail_at_first_failure() has left in the results; nullopt for other outcomes.
+std::optional<OperationFailure> operation_failure_of(const Outcome& outcome);
 
 }  // namespace multiraft::kv

@@ -54,14 +54,70 @@ TEST(Counter, Add_KeepsItsExpiry_AndAFailureChangesNothing) {
     ASSERT_TRUE(expiry);
     const Outcome failed = run({addition("k", -1), addition("k", 2)});
     ASSERT_EQ(failed.code, ResultCode::kAddFailed);
-    EXPECT_EQ(add_failure_of(failed)->position, 1U);
-    EXPECT_EQ(add_failure_of(failed)->reason(), "overflow");
+    EXPECT_EQ(operation_failure_of(failed)->position, 1U);
+    EXPECT_EQ(operation_failure_of(failed)->reason(), "overflow");
 
     ranges.restart();
     const OperationResult read = run({addition("k", INT64_MIN, 60), get}).results.at(1);
     EXPECT_EQ(read.value.view(), "-1");
     EXPECT_EQ(read.expires_at, expiry);
     EXPECT_EQ(ranges["k"].reader()->expired(expiry + 100'000, 10)->size(), 1U);
+  }
+}
+
+Operation keeping_put(std::string_view key, bool is_strict = true) {
+  return {.kind = Operation::Kind::kPut,
+          .key = key,
+          .value = "v",
+          .keeps_ttl = true,
+          .is_strict = is_strict};
+}
+
+TEST(StrictPut, OfAMissingKey_ChangesNothing_UnlessTheClientKnowsWhatItFinds) {
+  for (const auto engine : {testing::EngineKind::kRocks, testing::EngineKind::kMemory}) {
+    testing::KeyspaceRanges ranges{engine};
+    const auto run = [&](const Transaction& transaction) {
+      return ranges.run("k", encode_transaction(transaction));
+    };
+    const Outcome failed = run({{}, {addition("k0", 1), keeping_put("k1")}, {}});
+    ASSERT_EQ(failed.code, ResultCode::kAddFailed);
+    EXPECT_EQ(operation_failure_of(failed)->position, 1U);
+    EXPECT_EQ(operation_failure_of(failed)->reason(), "precondition_failed");
+
+    const std::vector<Transaction> accepted = {
+        {{{Compare::Kind::kAbsent, "k0"}, {Compare::Kind::kAbsent, "k1"}}, {keeping_put("k1")}, {}},
+        {{}, {keeping_put("k1")}, {}},
+        {{}, {{Operation::Kind::kDelete, "k2"}, keeping_put("k2")}, {}},
+        {{}, {keeping_put("k3", /*is_strict=*/false)}, {}},  // As in the logs of 0.5.0.
+    };
+    for (const Transaction& transaction : accepted) {
+      const Outcome outcome = run(transaction);
+      EXPECT_EQ(outcome.code, ResultCode::kApplied);
+      EXPECT_TRUE(outcome.succeeded);
+    }
+  }
+}
+
+TEST(StrictPut, Encoding_DiffersOnlyInItsKind_AndKeepsTheFingerprint) {
+  for (const bool hides_sum : {false, true}) {
+    Operation add = addition("n", 1);
+    add.hides_sum = hides_sum;
+    const Transaction strict{{}, {keeping_put("k"), add}, {}};
+    const SharedBytes command = encode_transaction(strict);
+    std::string former(encode_transaction({{}, {keeping_put("k", false), add}, {}}).view());
+    EXPECT_EQ(fingerprint_of(command), fingerprint_of(former));
+    former[1] = hides_sum ? 50 : 49;
+    EXPECT_EQ(command.view(), former);
+    EXPECT_EQ(version_needed(command), 7U);
+
+    Step begin{.kind = Step::Kind::kBegin, .id = {"k", {}}, .part = strict};
+    begin.shares = true;
+    const SharedBytes step = encode_step(begin);
+    EXPECT_EQ(step.view()[1], 51);
+    EXPECT_EQ(version_needed(step), 7U);
+    const std::optional<Step> decoded = decode_step(step);
+    ASSERT_TRUE(decoded);
+    EXPECT_EQ(decoded->part, strict);
   }
 }
 

@@ -81,7 +81,14 @@ std::optional<Stamp> stamp_of(std::string_view command) {
 // The result is the checksum of the command without a stamp, which is also what 0.2.0 has stored.
 uint64_t fingerprint_of(std::string_view command) {
   static const uint64_t version_checksum = crc64(std::string(1, kCommandVersion));
-  return crc64(fields_of(command), version_checksum);
+  const CommandKind kind = encoded_kind(command);
+  if (kind != kStrictTransaction && kind != kStrictSharingTransaction) {
+    return crc64(fields_of(command), version_checksum);
+  }
+  // A request remains the same if the cluster version rises between two of its attempts.
+  const auto former =
+      static_cast<char>(kind == kStrictTransaction ? kExtendedTransaction : kSharingTransaction);
+  return crc64(fields_of(command).substr(1), crc64(std::string_view(&former, 1), version_checksum));
 }
 
 // Any command with this key would do. A delete is small, and is accepted when the disk is full.

@@ -49,7 +49,10 @@ KeyResult result_of(const kv::OperationResult& result, const TtlClock& clock) {
 
 Result<kv::Outcome> outcome_of(Result<service::WriteAnswer> answer) {
   if (!answer) return answer.status();
-  if (const auto failure = kv::add_failure_of(answer->outcome)) return invalid(failure->message());
+  if (const auto failure = kv::operation_failure_of(answer->outcome)) {
+    const service::Error error = keyspace::operation_error(*failure);
+    return Status(error.code, error.detail);
+  }
   MR_RETURN_IF_ERROR(status_of_code(answer->outcome.code));
   return std::move(answer->outcome);
 }

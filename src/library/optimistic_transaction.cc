@@ -58,7 +58,7 @@ Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
   if (write.kind == Kind::kAdd && !keys_only) {
     const kv::OperationResult sum =
         kv::add_to(item ? item->value : kv::kMissingCounter, write.by, kv::Revision(1));
-    if (kv::is_failed_add(sum)) {
+    if (kv::is_failure(sum)) {
       return {StatusCode::kInvalidArgument,
               "the transaction adds to a value that is not a counter, or the sum overflows"};
     }

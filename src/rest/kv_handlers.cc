@@ -56,8 +56,10 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
       fill_problem(exchange, api::value_too_large());
       return false;
     case kv::ResultCode::kAddFailed: {
-      const kv::AddFailure failure = kv::add_failure_of(outcome).value_or(kv::AddFailure());
-      fill_problem(exchange, api::status_problem(keyspace::add_error(failure), NodeId(), false));
+      const kv::OperationFailure failure =
+          kv::operation_failure_of(outcome).value_or(kv::OperationFailure());
+      fill_problem(exchange,
+                   api::status_problem(keyspace::operation_error(failure), NodeId(), false));
       return false;
     }
     case kv::ResultCode::kBadCommand:

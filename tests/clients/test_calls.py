@@ -43,6 +43,7 @@ TABLE = [
      {"runs": 1, "reads": [None, b"1"]}),
     ("get", dict(key="d"), "d=2"),
 
+    ("put", dict(key="t", value="0", keep_ttl=True), "ConditionFailed"),
     ("put", dict(key="t", value="1", keep_ttl=True, ttl=TTL), ANYTHING),
     ("put", dict(key="t", value="2", keep_ttl=True), ANYTHING),
     ("put", dict(key="t", value="3", keep_ttl=True, if_match=FIRST_ETAG), "ConditionFailed"),

@@ -20,7 +20,8 @@ def texts_in(journal):
 
 def writes(key):
     add = step("add", key, by="1")
-    return [("put", dict(key=key, value=b"1")), ("put", dict(key=key, value=b"1", keep_ttl=True)),
+    return [("put", dict(key=key, value=b"1")),
+            ("put", dict(key=key, value=b"1", keep_ttl=True, ttl=9999)),
             ("add", dict(key=key, by="1")), ("batch", dict(steps=[add])), ("txn", dict(then=[add])),
             ("transact", dict(steps=[step("get", key + b"/other"), add]))]
 

@@ -68,9 +68,12 @@ def test_RandomSteps_SeeAndLeaveWhatAModelDoes(drivers, cluster, prefix, group):
             expected.append(model.get_many(steps[-1]["keys"]))
         else:
             number, ttl = str(rng.randint(-9, 9)), some(ttl=rng.randint(1, 9) * HOUR)
-            options = {"put": dict(value=number.encode(), **ttl, **some(keep_ttl=True)),
+            key, keep = rng.choice(keys), some(keep_ttl=True)
+            if key not in stored and (key in model.items or not ttl):
+                keep = {}  # The commit would ask for the expiry time of a missing key.
+            options = {"put": dict(value=number.encode(), **ttl, **keep),
                        "add": dict(by=number, **ttl), "delete": {}}
-            steps.append(step(op, rng.choice(keys), **options[op]))
+            steps.append(step(op, key, **options[op]))
             model.write(**steps[-1])
 
     keys = [prefix + end for end in (b"", b"\0", b"a", b"a\0", b"m", "é".encode(), b"\xff")]
@@ -82,6 +85,7 @@ def test_RandomSteps_SeeAndLeaveWhatAModelDoes(drivers, cluster, prefix, group):
         db.delete_prefix(prefix=prefix)
         for seed in range(25):
             rng, steps, expected = random.Random(seed), [], []
+            stored = set(model.items)
             for _ in range(16):
                 add_step()
             result, where = db.transact(steps=steps), (db.language, seed)

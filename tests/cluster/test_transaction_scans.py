@@ -285,10 +285,10 @@ def test_KeepTtl_KeepsTheExpiryOrItsAbsence(space):
         space.write(put(first, ttl=9000), put(second))
         keys = [first, second, f"{first}-new"]
         space.write(*(put(key, "new", keep_ttl=True, ttl=900) for key in keys))
-        space.write(*(put(key, "newer", keep_ttl=True) for key in reversed([*keys, "s/n"])))
+        space.write(*(put(key, "newer", keep_ttl=True) for key in reversed(keys)))
         assert [space.get(key).text() for key in keys] == ["newer"] * 3
         assert 0 < space.ttl(keys[2]) <= 900 < space.ttl(first) <= 9000
-        assert [space.ttl(second), space.ttl("s/n")] == [None, None]
+        assert space.ttl(second) is None
 
 
 def test_KeepTtl_SeesEarlierOperations(space):
@@ -300,14 +300,23 @@ def test_KeepTtl_SeesEarlierOperations(space):
     assert [bool(space.ttl(key)) for key in deleted + created] == [False, False, True, True]
 
 
-def test_ExpiredKeys_AreNotCounted_AndPassNoExpiryOn(space):
+def test_ExpiredKeys_AreNotCounted_AndKeepTtlDoesNotRecreateThem(space):
     """redis#1026: a command revived a key that had expired."""
     keys = ["s/a", "s/z"]
     space.write(*(put(key, ttl=1) for key in keys))
     space.write(*(put(key, "new", keep_ttl=True, ttl=1) for key in keys))
     eventually(lambda: all(space.get(key).status == 404 for key in keys), "the keys expire")
     space.assert_count(0, prefix="s/")
-    space.write(*(put(key, keep_ttl=True) for key in keys))
+    for missing, other in keys, reversed(keys):
+        for then in [], [put(other)], [put(missing + "2")]:
+            refusal = space.send(then=[*then, put(missing, keep_ttl=True)])
+            assert (refusal.status, refusal.json()["code"]) == (412, "precondition_failed"), refusal
+    batch = space.node.ask("POST", "/v1/batch", {"ops": [put("gone", keep_ttl=True)]}).json()
+    assert batch["results"][0]["status"] == 412, batch
+    space.assert_count(0, prefix="s/")
+
+    absent = [{"key": key, "exists": False} for key in keys]
+    assert space.succeeds(absent, [put(key, keep_ttl=True) for key in keys])
     assert [space.ttl(key) for key in keys] == [None, None]
 
 

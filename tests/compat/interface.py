@@ -68,7 +68,7 @@ LATER_REQUESTS: list[Request] = [
     ("DELETE", "/v1/groups/4", None),
     ("POST", "/v1/nodes/2/drain", None),
     ("DELETE", "/v1/nodes/2/drain", None),
-    ("POST", "/v1/txn", {"then": [{"put": {"key": "k", "value": "v", "keep_ttl": True}}]}),
+    ("POST", "/v1/txn", {"then": [{"put": {"key": "k", "value": "v", "keep_ttl": True, "ttl": 999}}]}),
     ("POST", "/v1/txn", {"compare": [{"prefix": "none", "count": 0}], "then": TXN["then"]}),
     ("POST", "/v1/ranges/release", {"keys": ["none"]}),
     ("POST", "/v1/snapshots", {"prefix": "k"}),

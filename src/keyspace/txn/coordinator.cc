@@ -336,9 +336,10 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     kv::Step step{.kind = kv::Step::Kind::kCommit,
                   .id = *attempt_->id(),
                   .decision = {outcome_.succeeded, attempt_->parts()}};
-    // If an add has failed, the transaction commits without effects. Unlike an abort, that stores
-    // the failure with the idempotency key, so that a late copy of the request cannot succeed.
-    if (kv::fail_at_first_failed_add(outcome_)) {
+    // If an operation has failed, the transaction commits without effects. Unlike an abort, that
+    // stores the failure with the idempotency key, so that a late copy of the request cannot
+    // succeed.
+    if (kv::fail_at_first_failure(outcome_)) {
       for (kv::TxnPart& part : step.decision.parts) part.revision = {};
     }
     SharedBytes answer;

@@ -76,7 +76,7 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
     done(reply_as<service::WriteAnswer>(std::move(reply)));
   };
-  SharedBytes command = kv::encode_transaction(transaction);
+  SharedBytes command = transaction_command(transaction, ranges_->peers.cluster_version());
   RangeRequest request = transaction_request(transaction, command);
   // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
   if (request.lowest_key == request.highest_key || ranges_->options.transactions == nullptr) {

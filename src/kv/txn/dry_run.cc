@@ -52,7 +52,7 @@ Result<Outcome> DryRun::run_for_decision() {
       ++other;
     }
   }
-  fail_at_first_failed_add(outcome_);
+  fail_at_first_failure(outcome_);
   return take_outcome();
 }
 
@@ -81,7 +81,9 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
   if (effect.kind == Effect::Kind::kPut) {
     now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
   }
-  if (is_put) {
+  if (!now && must_find_key(step_.part, operation)) {
+    outcome_.results.push_back(missing_key());
+  } else if (is_put) {
     const bool keeps = operation.keeps_ttl && now;
     effect = {Effect::Kind::kPut,
               keeps ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
@@ -105,7 +107,7 @@ void DryRun::add(const Operation& operation, const std::optional<StoredValue>& n
                  Effect& effect) {
   OperationResult& result = outcome_.results.emplace_back(
       add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
-  if (is_failed_add(result)) return;
+  if (is_failure(result)) return;
   effect = {Effect::Kind::kPut,
             now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
             sums_.emplace_back(result.value).view()};

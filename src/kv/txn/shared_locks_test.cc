@@ -167,7 +167,7 @@ TEST_P(SharedLocksTest, AddThatMightFail_IsExclusive) {
   ranges_.run("t", encode_put("t", "text"));
   for (const char* key : {"k", "t"}) {
     const Locked failing = lock(add_of(key, 1));
-    EXPECT_TRUE(is_failed_add(failing.outcome.results.at(0)));
+    EXPECT_TRUE(is_failure(failing.outcome.results.at(0)));
     EXPECT_EQ(lock_as(failing.id, add_of(key, 1)), failing.outcome);
     EXPECT_EQ(try_lock(add_of(key, -1)), ResultCode::kLocked);
   }

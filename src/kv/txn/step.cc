@@ -21,6 +21,7 @@ bool has_decision(const Step& step) {
 }
 
 CommandKind step_variant(const Step& step, std::string_view part) {
+  if (is_strict(part)) return kStrictStep;
   if (step.shares || is_sharing(part) || step.kind == Step::Kind::kReject) return kSharingStep;
   if (is_extended(part) || step.id.has_ticket() || !step.more_ids.empty()) return kExtendedStep;
   return has_add(part) ? kAddingStep : CommandKind::kStep;
@@ -119,6 +120,7 @@ SharedBytes encode_step(const Step& step) {
   const SharedBytes part = step.has_part() ? encode_step_part(step.part) : SharedBytes();
   const std::string_view part_bytes = part;
   MR_ASSERT_MSG(step.shares || !is_sharing(part_bytes), "a sum is hidden in a step of version 5");
+  MR_ASSERT_MSG(step.shares || !is_strict(part_bytes), "a put is strict in a step of version 5");
   const std::string decision = has_decision(step) ? encode_decision(step.decision) : "";
   std::string bytes;
   ByteWriter out(bytes);

@@ -243,7 +243,7 @@ Status StepRunner::add_to_counter(std::string_view key, const Effect& add) {
   const OperationResult sum = add_to(*present ? (*present)->value : kMissingCounter,
                                      parse_counter(add.value).value_or(0), revision_);
   // The lock was granted only because this cannot happen.
-  if (is_failed_add(sum)) return damaged_txn_row();
+  if (is_failure(sum)) return damaged_txn_row();
   const WallTime expires_at = *present ? (*present)->expires_at : add.expires_at;
   write_effect(key, {Effect::Kind::kPut, expires_at, sum.value.view()}, revision_);
   return Status::ok();

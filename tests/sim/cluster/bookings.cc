@@ -74,6 +74,8 @@ Request draw_booking(const Settings& settings, const KeySpace& truth, uint64_t n
     const std::string& value = write.value.emplace(key + "." + std::to_string(number));
     booking.then.push_back({kv::Operation::Kind::kPut, key, value});
     booking.then.back().keeps_ttl = random.chance(0.2);
+    // Without a time to live of its own, such a put would refuse to create the key.
+    if (booking.then.back().keeps_ttl) booking.then.back().ttl_seconds = limits::kTtlSecondsMax;
   }
   for (const std::string& key : counters) {
     booking.then.push_back(

@@ -72,6 +72,7 @@ std::string operation_text(const kv::Operation& operation, Needs& needs) {
       break;
   }
   api::append_bytes(key += ',', "value", operation.value);
+  if (operation.keeps_ttl) key += ",\"ttl\":" + std::to_string(operation.ttl_seconds);
   return "{\"put\":{" + key + (operation.keeps_ttl ? ",\"keep_ttl\":true}}" : "}}");
 }
 
