@@ -2,12 +2,13 @@
 
 import random
 import signal
+import subprocess
 
 import pytest
 
 import stores
 from harness import eventually
-from stores import Store, b64
+from stores import Store, b64, without_proxy
 from test_backup import ctl
 from test_etcd_ports import (
     DATA,
@@ -134,7 +135,10 @@ def test_RestartedAlone_ServesNoOlderRevision_AndIsNotHealthy(nodes, tmp_path):
         assert int(body["header"]["revision"]) == revision
     else:
         assert status == 503 and "has not caught up" in body["message"]
-    store.etcdctl("snapshot", "save", tmp_path / "alone.db", nodes=[3])
+    file = tmp_path / "alone.db"
+    save = store.etcdctl_command("snapshot", "save", file, nodes=[3])
+    done = subprocess.run(save, capture_output=True, env=without_proxy(), timeout=120)
+    assert done.returncode != 0 and not file.exists(), done
     assert store.call("maintenance/status", {}, 3)["header"]["member_id"] == "3"
     assert len(store.call("cluster/member/list", {}, 3)["members"]) == 3
     assert b" 200 " in exchange(connect(store, 3), VERSION)

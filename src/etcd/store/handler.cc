@@ -176,12 +176,11 @@ void Handler::unpark() {
   on_unparked();
 }
 
-// It must be possible to inspect and back up a store that has lost its majority.
+// It must be possible to inspect a store that has lost its majority.
 bool Handler::accepts_local_state() const {
   if (!store_->status().is_current()) return false;
   const std::string_view method = call_->method();
-  return method == "/etcdserverpb.Maintenance/Snapshot" ||
-         method == "/etcdserverpb.Maintenance/Status" ||
+  return method == "/etcdserverpb.Maintenance/Status" ||
          method == "/etcdserverpb.Cluster/MemberList";
 }
 

@@ -34,10 +34,8 @@ class SnapshotStream final : public UnaryHandler {
       return fail(etcd_api::kTooManyRequests);
     }
     places_ = {store().snapshots(), context.shared_state->snapshots};
-    // Without a leader we read the local state, so that a store that has lost its majority can
-    // still be backed up. Such a snapshot may lack the latest writes.
-    context.host.read(store().group(),
-                      store().leader() ? host::ReadMode::kLinearizable : host::ReadMode::kLocal,
+    // A file cannot say that it lacks acknowledged writes, so a member without a leader refuses.
+    context.host.read(store().group(), host::ReadMode::kLinearizable,
                       [self = shared<SnapshotStream>()](const host::ReadPermit& permit) {
                         if (self->admits(permit)) self->begin(*permit.state_machine);
                       });

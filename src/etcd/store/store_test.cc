@@ -95,6 +95,17 @@ TEST_F(Listings, OfTheStatus_HaveTheQuota) {
   EXPECT_EQ(static_cast<uint64_t>(status.dbsizequota()), record_.settings.quota_bytes);
 }
 
+TEST_F(Writes, AreNeverMissingFromASnapshot_BecauseAMemberWithoutALeaderRefuses) {
+  isolate(2, true);
+  put(0, "k");
+  ASSERT_TRUE(hosts_.until([&] { return !at(2).leader(); }));
+  const Client client =
+      start(2, "/etcdserverpb.Maintenance/Snapshot", etcdserverpb::SnapshotRequest());
+  const std::string error = outcome(client);
+  EXPECT_TRUE(error == etcd_api::kNoLeader.text || error == etcd_api::kTimedOut.text) << error;
+  EXPECT_TRUE(client.call->received.empty());
+}
+
 TEST_F(Writes, LostWithTheirLeader_AreRepeatedForTheNext) {
   isolate(0, true);
   EXPECT_EQ(outcome(start_put(1, "k")), "");
