@@ -40,6 +40,13 @@ TEST_F(ClientHeadersTest, EveryResponse_NamesTheCluster) {
   EXPECT_THAT(watch("/v1/groups/1/watch"), HasSubstr("Multiraft-Cluster: 77\r\n"));
 }
 
+TEST_F(ClientHeadersTest, ShortRoute_WithAnUnknownParameter_ReadsButDoesNotWrite) {
+  EXPECT_EQ(put("").status, 204);
+  EXPECT_EQ(s_.request("PUT", "/1?tll=60", R"({"Key":"k","Value":"other"})").status, 400);
+  EXPECT_EQ(s_.request("DELETE", "/1/k?if_match=1").status, 400);
+  EXPECT_EQ(s_.request("GET", "/1/k?_=17").body, "v\n");
+}
+
 TEST_F(ClientHeadersTest, OtherCluster_IsRefusedBeforeAnythingElse) {
   const std::string other = "Multiraft-Cluster: 78\r\n";
   const Answer refused = put(other);

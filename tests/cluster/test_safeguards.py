@@ -76,6 +76,8 @@ def test_ShortForm_ObeysIdempotencyKeysAndKnownParameters(node):
     assert node.put(1, "k", "paid").status == 204
     again = node.request("PUT", "/1", {"Key": "k", "Value": "pending"}, once)
     assert again.headers["Idempotency-Replayed"] == "true"
+    misspelled = node.request("PUT", "/1?tll=600", {"Key": "k", "Value": "permanent"})
+    assert misspelled.status == 400 and "tll" in misspelled.json()["detail"]
     assert node.request("GET", "/1/k?_=17").body == b"paid\n"
     assert node.request("GET", "/1/k?consistency=eventual").status == 400
     assert node.request("PUT", "/1?ttl=600", {"Key": "k", "Value": "v"}).status == 204
