@@ -553,6 +553,11 @@ def test_the_permissive_mode_serves_and_counts_strangers(new_cluster):
     assert whoami(node, NOBODY).json() == {
         "user": None, "grants": [{"role": "admin"}], "security": "permissive"
     }
+    for method, path, body in (("PUT", "/v1/auth/users/eve", {"grants": [{"role": "admin"}]}),
+                               ("POST", "/v1/auth/users/ann/tokens", {})):
+        refusal = node.request(method, path, body, NOBODY)
+        assert refusal.status == 401 and "permissive" in refusal.json()["detail"], refusal
+    assert node.ask("GET", "/v1/auth/users/eve").status == 404
 
 
 def test_an_open_node_ignores_credentials_but_checks_host_names(new_cluster):

@@ -45,6 +45,10 @@ bool is_open_to_backup_user(Access access, const auth::User* user) {
          auth::has_backup_role(user->grants);
 }
 
+bool changes_access(const Route& route) {
+  return !is_safe(route.method) && route.path.starts_with("/v1/auth/");
+}
+
 bool may_be_stream(Body body) {
   return body == Body::kEvents || body == Body::kJsonOrEvents || body == Body::kBackup;
 }
@@ -74,6 +78,13 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   const Access access = access_of(path);
   if (access == Access::kAnyone) return {};
   Identity identity = authenticator_.identify({peer, head.authorization, head.on_behalf_of});
+  // What a permissive node lets a stranger grant would stay valid in strict mode.
+  if (identity.is_unrestricted && !peer.is_node && changes_access(*path.route)) {
+    return {nullptr,
+            api::unauthenticated("changes of users, tokens and revocations need credentials also "
+                                 "in permissive mode: use "
+                                 "https and the admin token (multiraftctl: --security-dir)")};
+  }
   const std::optional<auth::Role> role = role_for(access);
   if (identity.problem || identity.is_unrestricted || !role) return identity;
   if (is_open_to_backup_user(access, identity.user.get())) return identity;
