@@ -104,6 +104,8 @@ class Network {
   /// listener still hands out such a stream, so that its protocol can tell the sender why it is
   /// refused; every protocol must ask. Datagrams from other machines are dropped. Any thread.
   virtual bool admits(const Stream& /*accepted*/) const { return true; }
+  /// The same for the numeric address of a client that a proxy has named.
+  virtual bool admits_host(std::string_view /*host*/) const { return true; }
 };
 
 }  // namespace multiraft::env

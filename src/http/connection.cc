@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "http/connection_set.h"
+#include "http/hosts.h"
 #include "http/parser.h"
 
 namespace multiraft::http {
@@ -219,7 +220,8 @@ bool Connection::step_head() {
   }
   const HeadOutcome parsed = parse_head(head, request_.head);
   if (!parsed.ok) return refuse(parsed.error, parsed.detail);
-  if (!is_admitted_ && !set_.is_public(request_.head)) {
+  const bool is_admitted = is_admitted_ && admits_proxied_clients(set_.network(), request_.head);
+  if (!is_admitted && !set_.is_public(request_.head)) {
     return refuse(ProtocolError::kOtherMachine,
                   "this node needs no credentials, so it serves only its own machine; secure it "
                   "with -security_dir, or on a trusted network start it with -insecure",

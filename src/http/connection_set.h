@@ -119,6 +119,7 @@ class ConnectionSet {
   bool admits(const env::Stream& stream) const {
     return config_.network == nullptr || config_.network->admits(stream);
   }
+  const env::Network* network() const { return config_.network; }
   bool is_public(const RequestHead& head) const {
     return config_.is_public != nullptr && config_.is_public(head);
   }

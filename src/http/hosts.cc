@@ -18,9 +18,18 @@ bool is_from_browser(const RequestHead& head) {
 
 }  // namespace
 
+bool admits_proxied_clients(const env::Network* network, const RequestHead& head) {
+  return network == nullptr || std::ranges::all_of(head.proxied_hosts, [&](std::string_view host) {
+           return network->admits_host(host);
+         });
+}
+
 HostNames::HostNames(std::vector<std::string> names, UnknownHosts unknown,
-                     std::function<bool(std::string_view)> is_alias)
-    : unknown_(unknown), names_(std::move(names)), is_alias_(std::move(is_alias)) {
+                     std::function<bool(std::string_view)> is_alias, const env::Network* network)
+    : unknown_(unknown),
+      names_(std::move(names)),
+      is_alias_(std::move(is_alias)),
+      network_(network) {
   names_.emplace_back("localhost");
 }
 

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "env/network.h"
 #include "http/message.h"
 
 namespace multiraft::http {
@@ -20,12 +21,20 @@ enum class UnknownHosts : uint8_t {
   kRefused,            ///< All.
 };
 
+/// False if `network` serves only its own machine, and a proxy has named a client on another one.
+/// A null network admits all.
+bool admits_proxied_clients(const env::Network* network, const RequestHead& head);
+
 /// The names under which clients reach this node. Immutable.
 class HostNames {
  public:
   /// `is_alias` accepts further names, and may be null. It is called on the threads of requests.
   HostNames(std::vector<std::string> names, UnknownHosts unknown,
-            std::function<bool(std::string_view)> is_alias = nullptr);
+            std::function<bool(std::string_view)> is_alias = nullptr,
+            const env::Network* network = nullptr);
+
+  /// The network of the port, or null.
+  const env::Network* network() const { return network_; }
 
   /// False if the Host field has a name that somebody else may have pointed to this node.
   bool allows(const RequestHead& head, bool is_tls) const;
@@ -42,6 +51,7 @@ class HostNames {
   const UnknownHosts unknown_;
   std::vector<std::string> names_;
   const std::function<bool(std::string_view)> is_alias_;
+  const env::Network* const network_;
 };
 
 }  // namespace multiraft::http

@@ -37,6 +37,8 @@ struct RequestHead {
   // -- Lists: these fields may be split over several lines (RFC 9110 5.3).
   std::vector<std::string_view> if_match;
   std::vector<std::string_view> if_none_match;
+  /// The hosts that Forwarded, X-Forwarded-For and X-Real-IP name as clients, without ports.
+  std::vector<std::string_view> proxied_hosts;
   std::string_view accept;         ///< If there are several lines, the last one.
   std::string_view last_event_id;  ///< From a client that continues an event stream.
   std::optional<std::string_view> idempotency_key;

@@ -21,6 +21,39 @@ constexpr std::string_view kHeadEnd = "\r\n\r\n";
 
 std::string_view view(BeastView text) { return {text.data(), text.size()}; }
 
+/// Removes the first item from `list`, and returns it without spaces and quotes around it.
+std::string_view take_item(std::string_view& list, std::string_view separators) {
+  std::string_view item = list.substr(0, list.find_first_of(separators));
+  list.remove_prefix(std::min(list.size(), item.size() + 1));
+  item.remove_prefix(std::min(item.size(), item.find_first_not_of(" \t\"")));
+  return item.substr(0, item.find_last_not_of(" \t\"") + 1);
+}
+
+/// `list` has addresses, which may have ports. nginx writes "unix:" for a client of a local socket.
+void add_proxied_hosts(std::string_view list, std::vector<std::string_view>& hosts) {
+  while (!list.empty()) {
+    std::string_view host = take_item(list, ",");
+    if (host.empty() || host == "unix:") continue;
+    if (host.starts_with('[')) {
+      host = host.substr(1, host.find(']') - 1);
+    } else if (host.find(':') == host.rfind(':')) {
+      host = host.substr(0, host.find(':'));
+    }
+    if (host.starts_with("::ffff:")) host.remove_prefix(7);
+    hosts.push_back(host);
+  }
+}
+
+/// The same for the parameters "for" of a Forwarded header (RFC 7239).
+void add_forwarded_hosts(std::string_view list, std::vector<std::string_view>& hosts) {
+  while (!list.empty()) {
+    std::string_view pair = take_item(list, ",;");
+    const std::string_view name = take_item(pair, "=");
+    if (boost::beast::iequals(BeastView(name.data(), name.size()), "for"))
+      add_proxied_hosts(pair, hosts);
+  }
+}
+
 Method method_of(http::verb verb) {
   switch (verb) {
     case http::verb::get:
@@ -152,6 +185,13 @@ class Parser final : public http::basic_parser<true> {
     // Beast joins a folded value in a buffer of its own, so such a value is outside of the input.
     if (!value.empty() && !is_within_input(value.data())) {
       return refuse("a header is folded over several lines", error);
+    }
+    // Whether Beast knows these names depends on its version.
+    if (boost::beast::iequals(name, "Forwarded"))
+      add_forwarded_hosts(view(value), head_.proxied_hosts);
+    if (boost::beast::iequals(name, "X-Forwarded-For") ||
+        boost::beast::iequals(name, "X-Real-IP")) {
+      add_proxied_hosts(view(value), head_.proxied_hosts);
     }
     switch (field) {
       case http::field::host:

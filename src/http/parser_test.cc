@@ -17,6 +17,17 @@ std::string refusal(const std::string& text) {
   return outcome.ok ? "" : std::string(outcome.detail);
 }
 
+TEST(Head_FromProxies, NamesAllOfTheirClients) {
+  const std::string text =
+      "GET / HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: 192.0.2.1:80, ::1,, unix:\r\n"
+      "x-forwarded-for: ::ffff:127.0.0.1\r\nX-Real-IP: 192.0.2.2\r\n"
+      "Forwarded: by=192.0.2.3;For=\"[2001:db8::1]:80\";proto=https, for=_hidden\r\n\r\n";
+  RequestHead head;
+  ASSERT_TRUE(parse_head(text, head).ok);
+  EXPECT_THAT(head.proxied_hosts, testing::ElementsAre("192.0.2.1", "::1", "127.0.0.1", "192.0.2.2",
+                                                       "2001:db8::1", "_hidden"));
+}
+
 TEST(Head_Complete, GivesWhatMatters) {
   const std::string text =
       "PUT /1/k?x HTTP/1.1\r\nhost: h:1\r\ncontent-LENGTH: 12\r\nX-Request-ID:  id \r\n"

@@ -234,6 +234,9 @@ class WatchedDirectory::PortEnvironment final : public env::Environment, private
   bool admits(const env::Stream& accepted) const override {
     return real_.network().admits(accepted);
   }
+  bool admits_host(std::string_view host) const override {
+    return real_.network().admits_host(host);
+  }
 
   /// Gossip encrypts its datagrams itself.
   Result<std::unique_ptr<env::DatagramSocket>> bind_datagrams(env::Executor& executor,

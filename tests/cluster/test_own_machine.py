@@ -181,6 +181,25 @@ def test_WebPage_UnderAnotherName_IsRefused(new_cluster, flags):
     assert cluster[1].request("POST", "/1", {"Key": "k", "Value": "v"}, form).status == 403
 
 
+@pytest.mark.smoke
+@pytest.mark.parametrize("flags", [[], ["-insecure"]], ids=["default", "insecure"])
+def test_LocalProxy_MakesNoRemoteClientLocal(new_cluster, flags):
+    cluster = start_with_stores(new_cluster(flags=flags), 1)
+    node, store = cluster[1], Store.create(cluster)
+    for headers, is_remote in [
+        ({"X-Forwarded-For": "127.0.0.1, ::1", "Forwarded": 'for="[::1]:80"'}, False),
+        ({"X-Forwarded-For": "127.0.0.1, 192.0.2.1"}, True),
+        ({"X-Real-IP": "2001:db8::1"}, True),
+        ({"Forwarded": "proto=https;for=unknown"}, True),
+    ]:
+        answer = node.request("GET", "/v1/cluster", headers=headers)
+        with contextlib.closing(store.connect(1)) as connection:
+            read = http_client.exchange(connection, "POST", "/v3/kv/range", {"key": "aw=="}, headers)
+        expected = (403, 401) if is_remote and not flags else (200, 200)
+        assert (answer.status, read.status) == expected, headers
+        assert node.request("GET", "/livez", headers=headers).status == 200
+
+
 def test_FullNameOfTheMachine_IsKnown(net, new_cluster, tmp_path):
     node = new_cluster().add(1)
     (tmp_path / "hosts").write_text(f"127.0.0.1 own.corp.example {socket.gethostname()}\n")

@@ -57,6 +57,10 @@ class PosixNetwork final : public Network {
     return from && !from->host.empty() && is_own_address(from->host);
   }
 
+  bool admits_host(std::string_view host) const override {
+    return reach_ == Reach::kAnyMachine || is_own_address(std::string(host));
+  }
+
  private:
   const Reach reach_;
   Resolver resolver_;

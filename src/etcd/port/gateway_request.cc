@@ -37,6 +37,13 @@ void GatewayRequest::read_head(std::string& input) {
   if (!outcome.ok) return refuse(400, outcome.detail);
   if (head.content_length.value_or(0) > kGatewayBodyBytesMax) return refuse(413, kBodyTooLargeText);
   method = head.method;
+  if (!http::admits_proxied_clients(hosts_.network(), head)) {
+    return refuse(
+        401,
+        "a proxy has sent this request for another machine, but this node needs no "
+        "credentials, so it serves only its own machine; secure it with -security_dir, or "
+        "on a trusted network start it with -insecure");
+  }
   if (!hosts_.allows(head, is_tls_)) {
     return refuse(421,
                   "unknown host: use an IP address, or add the name in the Host header to "

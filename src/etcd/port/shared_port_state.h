@@ -24,7 +24,8 @@ struct SharedPortState {
 
   env::Environment& env;
   const PortOptions options;
-  const http::HostNames hosts{options.host_names, options.unknown_hosts, options.is_host_of_node};
+  const http::HostNames hosts{options.host_names, options.unknown_hosts, options.is_host_of_node,
+                              &env.network()};
   const security::Mode mode =
       options.security != nullptr ? options.security->mode() : security::Mode::kOff;
   /// Null with Mode::kOff, and after all ports are closed.
