@@ -28,7 +28,6 @@ type request struct {
 	stamp          *stamp   // A call that ends in doubt sets it, and a later one continues it.
 	isNew          bool     // The stamp was made in advance, and no earlier call has sent it.
 	isLongWork     bool     // A healthy node may need any time for it.
-	isOptional     bool     // It is not retried if the cluster is too old for it.
 	isStream       bool     // The body of a successful response is left open.
 	isAnonymous    bool     // The token is not sent.
 	isProbe        bool     // Its connection is kept only if there is no other.

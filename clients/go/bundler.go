@@ -136,7 +136,7 @@ func (b *bundler) noteForeignResponse() {
 	b.isPassing, b.isBlocked = false, true
 }
 
-// noteFailure sends the retries alone, because an older node or a proxy may be unable to pass bundles.
+// noteFailure sends the retries alone, because a proxy may be unable to pass bundles.
 func (b *bundler) noteFailure() {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()

@@ -18,7 +18,6 @@ type caller struct {
 	cluster   *cluster
 	admission *admission
 	timeout   time.Duration
-	version   versionCheck
 }
 
 // call is the state of one request across its attempts. One goroutine uses it.
@@ -36,7 +35,7 @@ type call struct {
 	reaction         reaction // To the attempt that has failed last.
 
 	idempotencyKey  string
-	idempotencyTime int64  // 0 below cluster version 4.
+	idempotencyTime int64  // 0 until a node has told the cluster's time.
 	clusterID       string // Of the attempts that may have been applied.
 	isInDoubt       bool   // An attempt of the write has ended, and may have been applied.
 
@@ -68,7 +67,7 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	state.cleanUp()
 	switch {
 	case a == nil:
-		err := *state.reason // Other calls may have the same reason.
+		err := *tooOldIfUnknown(state.reason) // Other calls may have the same reason.
 		if state.isInDoubt {
 			err.Kind = ErrOutcomeUnknown
 			if state.idempotencyTime != 0 && state.clusterID != "" {
@@ -77,7 +76,7 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 		}
 		return nil, &err
 	case a.err != nil:
-		return a, a.err
+		return a, tooOldIfUnknown(a.err)
 	}
 	return a, nil
 }
@@ -310,7 +309,7 @@ func (c *call) reactTo(a *attempt) reaction {
 		return reaction{action: actionRetry, isInDoubt: isInDoubt, needsNewConnection: true}
 	}
 	return onRefusal(rejection{status: a.status, code: a.err.Code, outcome: a.outcome, isWrite: r.isWrite,
-		isOptional: r.isOptional, hasNewCredentials: hasNewCredentials})
+		hasNewCredentials: hasNewCredentials})
 }
 
 // explain keeps the reason that helps most, and the later one of two that are equally helpful.

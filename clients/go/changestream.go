@@ -17,10 +17,8 @@ const (
 	resumeTimeoutMin = 15 * time.Second
 
 	positionBytesMax = 4 << 20
-	// A watch uses headers for as long as a node accepts them, because 0.3.0 has no other way.
+	// A watch sends a longer position in the body of a POST.
 	watchHeaderBytesMax = 14 << 10
-	// Proxies limit the size of headers.
-	feedHeaderBytesMax = 4 << 10
 )
 
 // changeStream reads the changes of some keys in one cluster, across any number of connections.
@@ -28,10 +26,9 @@ const (
 type changeStream struct {
 	ctx      context.Context
 	keyspace *Keyspace // It is pinned once a node has accepted or sent a position.
-	query    string
-	isFeed   bool   // The stream also has checkpoints, and the times to live of its keys.
-	position string // Covers exactly the changes that receive has returned.
-	// From cluster version 6 on, a feed is read through its own route instead of a watch.
+	position string    // Covers exactly the changes that receive has returned.
+	query    string    // Of a watch.
+	// A feed is read through its own route. Its stream also has checkpoints and times to live.
 	readRoute string
 	reading   jsonReading
 
@@ -58,7 +55,7 @@ func (s *changeStream) receive() ([]Event, error) {
 		s.hasBroken, s.needsPause = err != io.EOF, true
 		return nil, nil
 	}
-	if s.position = id; !s.isFeed && s.history != "" && !strings.Contains(id, ":") {
+	if s.position = id; s.history != "" && !strings.Contains(id, ":") {
 		s.position = s.history + ":" + id
 	}
 	s.pin()
@@ -89,13 +86,10 @@ func (s *changeStream) connect() error {
 	}
 	a.stream.bind(s.ctx)
 	s.connection, s.reader, s.hasBroken = a, newEventReader(a.stream), false
-	if s.isFeed {
+	if s.readRoute != "" {
 		s.reader.feedKeyspace = s.keyspace
 	}
-	// A node of 0.3.0 names no timeline, but it continues that of the position that it was given.
-	if s.history = a.field("Multiraft-History"); s.history == "" {
-		s.history, _ = splitPosition(s.position)
-	}
+	s.history = a.field("Multiraft-History")
 	if s.position != "" {
 		s.pin()
 	}
@@ -115,23 +109,16 @@ func (s *changeStream) call() (*attempt, error) {
 	}
 	if s.readRoute != "" {
 		s.reading.Position = s.position
-		return s.keyspace.callNewRoute(s.ctx, r, s.reading)
+		return s.keyspace.callJSON(s.ctx, r, s.reading)
 	}
 	if s.position == "" {
 		return s.keyspace.caller.call(s.ctx, r)
 	}
-	history, id, headerBytesMax := "", s.position, feedHeaderBytesMax
-	if !s.isFeed {
-		history, id = splitPosition(s.position)
-		headerBytesMax = watchHeaderBytesMax
-	}
-	if len(s.position) > headerBytesMax {
+	if len(s.position) > watchHeaderBytesMax {
 		r.method = http.MethodPost
-		return s.keyspace.callNewRoute(s.ctx, r, jsonPosition{s.position})
+		return s.keyspace.callJSON(s.ctx, r, jsonPosition{s.position})
 	}
-	if r.header += "Last-Event-ID: " + id + "\r\n"; history != "" {
-		r.header += "Multiraft-History: " + history + "\r\n"
-	}
+	r.header += "Last-Event-ID: " + s.position + "\r\n"
 	return s.keyspace.caller.call(s.ctx, r)
 }
 
@@ -140,14 +127,6 @@ func (s *changeStream) disconnect() {
 		s.connection.stream.close()
 		s.reader = nil
 	}
-}
-
-// splitPosition keeps a text with an empty part whole, because a node would ignore an empty header.
-func splitPosition(position string) (history, id string) {
-	if history, id, _ = strings.Cut(position, ":"); history == "" || id == "" {
-		return "", position
-	}
-	return history, id
 }
 
 // checkPosition keeps line breaks out of the header in which a position is sent.

@@ -185,7 +185,8 @@ func (c *cluster) search(since, now instant) *waiting {
 }
 
 func isMisconfiguration(err *Error) bool {
-	return err.Code == "unreachable" || err.Code == "tls" || err.Code == "unknown_host" || err.Code == "wrong_cluster"
+	return err.Code == "unreachable" || err.Code == "tls" || err.Code == "unknown_host" ||
+		err.Code == "wrong_cluster" || err.Code == "upgrade_needed"
 }
 
 func (c *cluster) wait(reason *Error, until instant) *waiting {
@@ -202,7 +203,7 @@ func (c *cluster) wakeCalls() {
 	}
 }
 
-// now returns the time of the cluster, or that of this machine below cluster version 4.
+// now returns the time of the cluster, or that of this machine until a node has told it.
 func (c *cluster) now() time.Time {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
@@ -214,7 +215,7 @@ func (c *cluster) now() time.Time {
 
 // clusterTime follows the time of the cluster between two responses that name it.
 type clusterTime struct {
-	millis    int64 // 0 below cluster version 4.
+	millis    int64 // 0 until a node has told it.
 	learnedAt time.Time
 	checkedAt time.Time
 }

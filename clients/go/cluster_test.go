@@ -3,8 +3,10 @@ package multiraft
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,46 +51,62 @@ func TestProbesThatAProxyLosesAreRepeated(t *testing.T) {
 }
 
 func TestLearnedAddressIsUsedOnlyInTheSameCluster(t *testing.T) {
-	for _, isOld := range []bool{false, true} {
-		for cluster, want := range map[string]string{"ours": "learned", "other": "given"} {
-			cluster, peer := cluster, startNode(t, reply("learned"))
-			given := startNode(t, func(w http.ResponseWriter, r *http.Request) {
-				if cluster == "ours" || peer.probes.Load() < 2 {
-					unavailableGroup(w, r)
-				} else {
-					reply("given")(w, r)
-				}
-			})
-			peer.cluster.Store(cluster)
-			peer.isOld.Store(isOld)
-			given.isOld.Store(isOld)
-			given.peer.Store(peer.address)
-			if value := read(t, open(t, []string{given.address})); value != want {
-				t.Errorf("got %s, want %s", value, want)
+	for cluster, want := range map[string]string{"ours": "learned", "other": "given", "old": "given"} {
+		cluster, peer := cluster, startNode(t, reply("learned"))
+		given := startNode(t, func(w http.ResponseWriter, r *http.Request) {
+			if cluster == "ours" || peer.probes.Load() < 2 {
+				unavailableGroup(w, r)
+			} else {
+				reply("given")(w, r)
 			}
+		})
+		peer.cluster.Store(cluster)
+		peer.isOld.Store(cluster == "old")
+		given.peer.Store(peer.address)
+		if value := read(t, open(t, []string{given.address})); value != want {
+			t.Errorf("got %s, want %s", value, want)
 		}
 	}
 }
 
-func TestNamedClusterIsConfirmedWithAnOldNodeIfTheUserMayAsk(t *testing.T) {
-	for _, c := range []struct {
-		named             string
-		mayAsk, isRefused bool
-	}{{"ours", true, false}, {"other", true, true}, {"other", false, false}} {
-		c, n := c, newNode(t, reply(""))
-		n.isOld.Store(true)
-		n.intercept = func(w http.ResponseWriter, r *http.Request) bool {
-			isForbidden := !c.mayAsk && r.URL.Path == "/v1/cluster"
-			if isForbidden {
-				refuse(w, http.StatusForbidden, "forbidden")
-			}
-			return isForbidden
+func TestClusterThatIsTooOldIsRefused(t *testing.T) {
+	expectRefusal := func(_ any, err error) {
+		t.Helper()
+		if !errors.Is(err, ErrUnavailable) || !hasCode(err, "upgrade_needed") ||
+			!strings.Contains(err.Error(), "use the library of its release") {
+			t.Error(err)
 		}
-		n.Start()
-		_, err := open(t, []string{n.address}, WithCluster(c.named)).Put(background, "a", nil)
-		if hasCode(err, "wrong_cluster") != c.isRefused || (n.requests.Load() == 0) != c.isRefused {
-			t.Errorf("%+v: %v", c, err)
-		}
+	}
+	old := startNode(t, reply(""))
+	old.isOld.Store(true)
+	expectRefusal(open(t, []string{old.address}, WithTimeout(time.Hour)).Put(background, "a", nil))
+	if old.requests.Load() > 0 {
+		t.Error("a node that ignores headers has got a request")
+	}
+
+	n := startHistoryNode(t, routes{
+		routeFeed: reply(`{"state":"active"}`), routeSnapshot: nil, routeKeys: refusal(http.StatusNotFound, "no_such_key"),
+		"POST /v1/txn": inTurn(reply(`{"succeeded":false}`), func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusBadRequest)
+			fmt.Fprint(w, `{"code":"bad_request","detail":"an add has the unknown field sum"}`)
+		}),
+	})
+	expectRefusal(n.db.Feed(background, "shop", FeedOptions{}))
+	if len(n.calls("POST")) > 0 {
+		t.Error(n.calls("POST"))
+	}
+	expectRefusal(n.db.Snapshot(background, SnapshotOptions{}))
+	// The first transaction fails at its refresh, and the second at its commit.
+	for i := 0; i < 2; i++ {
+		expectRefusal(nil, n.db.Transact(background, func(txn *Txn) error {
+			_, err := txn.Get("a")
+			txn.Add("b", 1)
+			return err
+		}))
+	}
+	if len(n.calls("POST /v1/txn/refresh")) != 1 {
+		t.Error(n.calls("POST"))
 	}
 }
 

@@ -2,6 +2,7 @@ package multiraft
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"time"
 )
@@ -37,28 +38,35 @@ type readWait struct {
 	scan *scanned
 }
 
-// afterConflict prepares the next run, and reports whether it can start without a pause.
-func (c *contention) afterConflict(ctx context.Context, lost *Txn) bool {
+// afterConflict prepares the next run, and reports whether it can start without a pause. A
+// failed refresh is an error only if the cluster needs an upgrade.
+func (c *contention) afterConflict(ctx context.Context, lost *Txn) (bool, error) {
+	if c.keyspace.group != "" {
+		return false, nil // Only the sharded keyspace has refreshes.
+	}
 	if c.conflicts++; c.refreshed.isReserved {
 		c.reservedConflicts++
 	}
 	c.refreshed = refreshed{}
 	c.release()
 	hasWrites := len(lost.writes) > 0
-	shouldReserve := c.conflicts >= reserveFromConflict && c.keyspace.canRefresh()
+	shouldReserve := c.conflicts >= reserveFromConflict
 	selectors := c.choose(lost.footprint(), hasWrites, shouldReserve)
 	if len(selectors) == 0 {
-		return false
+		return false, nil
 	}
 	var reserve *jsonReserve
 	if shouldReserve {
 		c.reservationID, c.reserved = strconv.FormatUint(randomUint64()>>1|1, 10), selectors
 		reserve = &jsonReserve{c.reservationID, c.reservationTime(lost).Milliseconds(), (clock() - c.beganAt).Milliseconds()}
 	}
-	result := c.keyspace.refresh(ctx, selectors, !hasWrites, reserve)
-	if result == nil {
+	result, err := c.keyspace.refresh(ctx, selectors, !hasWrites, reserve)
+	if err != nil {
 		c.release()
-		return false
+		if failure := (*Error)(nil); errors.As(err, &failure) && failure.Code == "upgrade_needed" {
+			return false, err
+		}
+		return false, nil
 	}
 	if !result.isReserved {
 		c.reservationID = ""
@@ -68,7 +76,7 @@ func (c *contention) afterConflict(ctx context.Context, lost *Txn) bool {
 	if isReady || (result.isConsistent && !hasWrites) {
 		c.refreshed = *result
 	}
-	return isReady
+	return isReady, nil
 }
 
 func (c *contention) choose(used footprint, hasWrites, shouldReserve bool) []selector {

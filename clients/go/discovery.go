@@ -25,7 +25,6 @@ func (c *cluster) startDiscovery(now instant) {
 func (c *caller) discover() {
 	ctx, cancel := context.WithTimeout(c.Context, discoveryTimeout)
 	defer cancel()
-	var info struct{ ID string }
 	var list struct {
 		Nodes []struct {
 			Address string `json:"api_address"`
@@ -33,18 +32,13 @@ func (c *caller) discover() {
 		}
 	}
 	began := epoch(c.cluster.epoch.Load())
-	get := func(target string, result any) (*attempt, error) {
-		return c.call(ctx, &request{method: http.MethodGet, target: target, result: result, epoch: began, needsNoSlot: true})
-	}
-	a, err := get("/v1/cluster", &info)
-	if err == nil {
-		a, err = get("/v1/nodes", &list)
-	}
+	r := &request{method: http.MethodGet, target: "/v1/nodes", result: &list, epoch: began, needsNoSlot: true}
+	a, err := c.call(ctx, r)
 	if errors.Is(err, ErrForbidden) {
 		// The user lacks the role monitor, and each refusal adds a line to the audit log.
-		c.cluster.learn(began, "", nil, 24*time.Hour)
+		c.cluster.learn(began, nil, 24*time.Hour)
 	}
-	if err != nil || info.ID == "" {
+	if err != nil {
 		return
 	}
 	// The responding node comes last, because the client probably knows it under another name.
@@ -60,18 +54,14 @@ func (c *caller) discover() {
 		}
 		endpoints = append(endpoints, endpoint{host, port})
 	}
-	c.cluster.learn(began, info.ID, endpoints, refreshInterval)
+	c.cluster.learn(began, endpoints, refreshInterval)
 }
 
-// learn replaces the learned endpoints with those of the cluster with this id.
-func (c *cluster) learn(began epoch, id string, endpoints []endpoint, validity time.Duration) {
+// learn replaces the learned endpoints, unless the client has left their cluster.
+func (c *cluster) learn(began epoch, endpoints []endpoint, validity time.Duration) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	// Nodes of 0.3.0 name their cluster only here.
-	if id != "" && !c.isNamed && c.confirmedAt == 0 {
-		c.id = id
-	}
-	if c.hasLeft(began) || (id != "" && id != c.id) {
+	if c.hasLeft(began) {
 		return
 	}
 	now := clock()

@@ -3,6 +3,7 @@ package multiraft
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // The kinds of errors. Test for them with [errors.Is].
@@ -84,4 +85,20 @@ func isOutage(err error) bool { return errors.Is(err, ErrUnavailable) && !errors
 func hasCode(err error, code string) bool {
 	var failure *Error
 	return errors.As(err, &failure) && failure.Code == code
+}
+
+func tooOld() *Error {
+	return unavailable("upgrade_needed", "the cluster is older than release 0.5.0 (cluster version 6); "+
+		"upgrade the cluster, or use the library of its release")
+}
+
+// tooOldIfUnknown relies on every supported node knowing all routes and fields that the client sends.
+func tooOldIfUnknown(err *Error) *Error {
+	hasUnknownField := err.Code == "bad_request" && strings.Contains(err.Detail, "unknown field")
+	if !hasUnknownField && err.Code != "no_such_path" && err.Code != "method_not_allowed" {
+		return err
+	}
+	refusal := tooOld()
+	refusal.RequestID = err.RequestID
+	return refusal
 }

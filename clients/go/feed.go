@@ -46,8 +46,8 @@ type FeedOptions struct {
 
 func (o FeedOptions) needsSession() bool { return (o.Compact || o.Exclusive || o.TakeOver) && !o.Peek }
 
-// needsSnapshot is true for a program that may have been written for 0.4.0. The node's own first copy
-// is unsorted and has deletions, which such a program does not expect.
+// needsSnapshot is true without any mode. The node's own first copy is unsorted and has deletions,
+// so a program has to ask for it.
 func (o FeedOptions) needsSnapshot() bool { return !o.needsSession() && !o.Status && !o.Peek }
 
 // Feed iterates over the changes that the cluster keeps for one consumer, with checkpoints between
@@ -160,7 +160,7 @@ func (f *Feed) open() error {
 	var description jsonFeed
 	r := f.keyspace.request(http.MethodGet, f.route, "")
 	r.result = &description
-	a, err := f.keyspace.callNewRoute(f.ctx, r, nil)
+	a, err := f.keyspace.callJSON(f.ctx, r, nil)
 	if err != nil {
 		return err
 	}
@@ -170,13 +170,9 @@ func (f *Feed) open() error {
 		return err
 	}
 	interval := fmt.Sprintf("%dms", o.Checkpoint.Milliseconds())
-	query := span.query() + "&checkpoint=" + interval
-	f.stream = &changeStream{ctx: f.ctx, keyspace: k, query: query, isFeed: true, position: o.Position}
-	if description.Compact != nil {
-		f.stream.readRoute = f.route + "/read"
-		f.stream.reading = jsonReading{Session: f.session, Checkpoint: interval, Idle: o.Status}
-	}
-	if o.Position != "" || (description.Compact != nil && !o.needsSnapshot()) {
+	f.stream = &changeStream{ctx: f.ctx, keyspace: k, position: o.Position, readRoute: f.route + "/read",
+		reading: jsonReading{Session: f.session, Checkpoint: interval, Idle: o.Status}}
+	if o.Position != "" || !o.needsSnapshot() {
 		return compactedIfReplaced(f.stream.connect())
 	}
 	f.snapshot, err = k.takeSnapshot(f.ctx, f.ctx, SnapshotOptions{Prefix: span.Prefix, Start: span.Start, End: span.End})
@@ -188,21 +184,21 @@ func (f *Feed) open() error {
 
 // prepare makes sure that the feed keeps the changes after the position, or else from now on.
 func (f *Feed) prepare(description *jsonFeed) (err error) {
-	k, o, hasSessions := f.keyspace, f.options, description.Compact != nil
+	k, o := f.keyspace, f.options
 	switch {
-	case hasSessions && *description.Compact && !o.Compact:
+	case description.Compact == nil:
+		return tooOld()
+	case *description.Compact && !o.Compact:
 		return unexpectedlyCompact()
-	case o.Exclusive && !hasSessions:
-		return unavailable("upgrade_needed", "an exclusive feed needs cluster version 6; upgrade all nodes")
-	case hasSessions && o.needsSession():
+	case o.needsSession():
 		var opened struct{ Session string }
 		r := k.request(http.MethodPost, f.route+"/open", "")
 		r.result = &opened
 		// The instance lets the cluster recognize a late attempt, which must not fence us.
-		_, err = k.callNewRoute(f.ctx, r, jsonOpening{Instance: randomID()[:16], TakeOver: o.TakeOver, Position: o.Position})
+		_, err = k.callJSON(f.ctx, r, jsonOpening{Instance: randomID()[:16], TakeOver: o.TakeOver, Position: o.Position})
 		f.session = opened.Session
 	case o.Position == "" && !o.Peek:
-		_, err = k.callNewRoute(f.ctx, k.request(http.MethodPost, f.route+"/restart", ""), struct{}{})
+		_, err = k.callJSON(f.ctx, k.request(http.MethodPost, f.route+"/restart", ""), struct{}{})
 	case description.State == "lost" && description.LostDetail != "":
 		return startOver(strings.TrimSuffix(description.LostDetail, "."))
 	case description.State == "lost":
@@ -271,7 +267,7 @@ func (f *Feed) replaceRetries() (retries context.Context) {
 func (f *Feed) sendAck(ctx context.Context, position string) error {
 	ctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
-	_, err := f.keyspace.callNewRoute(ctx, f.keyspace.request(http.MethodPost, f.route+"/ack", ""), jsonAck{position, f.session})
+	_, err := f.keyspace.callJSON(ctx, f.keyspace.request(http.MethodPost, f.route+"/ack", ""), jsonAck{position, f.session})
 	return err
 }
 

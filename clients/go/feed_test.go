@@ -2,6 +2,7 @@ package multiraft
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -17,8 +18,8 @@ func TestFeedListsASnapshotPageByPageAndContinuesAtItsPosition(t *testing.T) {
 	// The clock of a mock node stands at one second after 1970.
 	expiring := "event: put\ndata: {\"key\":\"p/c\",\"etag\":\"3\",\"expires_at\":\"1970-01-01T01:00:00Z\"}\n\n"
 	n := startHistoryNode(t, routes{
-		routeKeys:  inTurn(twoPages, failCall, twoPages),
-		routeWatch: inTurn(failCall, streamOf("h", expiring+checkpointText("h:1"))),
+		routeKeys: inTurn(twoPages, failCall, twoPages),
+		routeRead: inTurn(failCall, streamOf("h", expiring+checkpointText("h:1"))),
 	})
 	feed := n.feed(t, FeedOptions{Checkpoint: 250 * time.Millisecond})
 	expectEvents(t, &feed.iterator, "put p/a")
@@ -34,10 +35,9 @@ func TestFeedListsASnapshotPageByPageAndContinuesAtItsPosition(t *testing.T) {
 		t.Error(ttl, n.calls(""))
 	}
 	expectEvents(t, &feed.iterator, "checkpoint h:1")
-	watch := n.calls(routeWatch)[1]
-	if feed.Event().Time.Format(time.RFC3339Nano) != mockTime || watch.header.Get("Last-Event-ID") != "h:0" ||
-		watch.query.Encode() != "checkpoint=250ms&prefix_base64=cC8" {
-		t.Error(feed.Event(), watch)
+	read := n.calls(routeRead)[1].body
+	if feed.Event().Time.Format(time.RFC3339Nano) != mockTime || read["position"] != "h:0" || read["checkpoint"] != "250ms" {
+		t.Error(feed.Event(), read)
 	}
 }
 
@@ -45,10 +45,12 @@ func TestFeedThatBreaksAtAnyByteDeliversEachChangeOnce(t *testing.T) {
 	parts := []string{putText("a") + progressText("h:1"), putText("b") + putText("c") + checkpointText("h:2"),
 		checkpointText("h:3")}
 	var broken sync.Map
-	n := startHistoryNode(t, routes{routeWatch: func(w http.ResponseWriter, r *http.Request) {
+	n := startHistoryNode(t, routes{routeRead: func(w http.ResponseWriter, r *http.Request) {
 		// The interval tells the node where to break the first connection.
-		interval, _ := time.ParseDuration(r.URL.Query().Get("checkpoint"))
-		cut, rest := (interval - time.Second).Milliseconds(), strings.Join(parts[r.Header.Get("Last-Event-ID")[2]-'0':], "")
+		var body jsonReading
+		json.NewDecoder(r.Body).Decode(&body)
+		interval, _ := time.ParseDuration(body.Checkpoint)
+		cut, rest := (interval - time.Second).Milliseconds(), strings.Join(parts[body.Position[2]-'0':], "")
 		if _, wasBroken := broken.LoadOrStore(cut, true); wasBroken {
 			streamOf("h", rest)(w, r)
 			return
@@ -72,24 +74,24 @@ func TestFeedThatBreaksAtAnyByteDeliversEachChangeOnce(t *testing.T) {
 	awaitNoGoroutine(t, "(*stream).bind", "multiraft.hang")
 }
 
-func TestLongPositionGoesIntoTheBodyAndABinarySpanIsKept(t *testing.T) {
-	first, second := "h:"+strings.Repeat("1", feedHeaderBytesMax-1), "h:"+strings.Repeat("2", positionBytesMax-2)
+func TestFeedKeepsABinarySpanAndTheLongestPosition(t *testing.T) {
+	long := "h:" + strings.Repeat("2", positionBytesMax-2)
 	n := startHistoryNode(t, routes{
-		routeFeed:      reply(`{"start_base64":"/w==","state":"active"}`),
-		routeLongWatch: inTurn(reply(progressText(second)), streamOf("h", checkpointText("h:3"))),
+		routeFeed: reply(`{"start_base64":"/w==","state":"active","compact":false}`),
+		routeKeys: reply(`{"items":[]}`),
+		routeRead: inTurn(reply(progressText(long)), streamOf("h", checkpointText("h:3"))),
 	})
-	expectEvents(t, &n.feed(t, FeedOptions{Position: first}).iterator, "checkpoint h:3")
-	calls := n.calls(routeLongWatch)
-	if calls[0].body["position"] != first || calls[len(calls)-1].body["position"] != second ||
-		calls[0].query.Encode() != "checkpoint=5000ms&start_base64=_w" {
-		t.Error(len(calls), calls[0].query)
+	expectEvents(t, &n.feed(t, FeedOptions{}).iterator, "checkpoint h:0", "checkpoint h:3")
+	reads, taken := n.calls(routeRead), n.calls(routeSnapshot)[0].body
+	if reads[len(reads)-1].body["position"] != long || taken["start_base64"] != "/w==" {
+		t.Error(len(reads), taken)
 	}
 }
 
 func TestConsumerThatDoesNotReadHoldsTheNodeBack(t *testing.T) {
 	var pieces atomic.Int32
 	piece := strings.Replace(putText("a"), `"v"`, `"`+strings.Repeat("v", 1<<20)+`"`, 1) + progressText("h:1")
-	n := startHistoryNode(t, routes{routeWatch: func(w http.ResponseWriter, _ *http.Request) {
+	n := startHistoryNode(t, routes{routeRead: func(w http.ResponseWriter, _ *http.Request) {
 		for err := error(nil); err == nil && pieces.Add(1) < 200; {
 			_, err = fmt.Fprint(w, piece)
 		}
@@ -106,7 +108,7 @@ func TestConsumerThatDoesNotReadHoldsTheNodeBack(t *testing.T) {
 
 func TestLostChangesAreCompactedAndTheFeedDoesNotStartOver(t *testing.T) {
 	gone := refusal(http.StatusGone, "compacted")
-	for _, handlers := range []routes{{routeFeed: reply(`{"state":"lost"}`)}, {routeWatch: gone}} {
+	for _, handlers := range []routes{{routeFeed: reply(`{"state":"lost","compact":false}`)}, {routeRead: gone}} {
 		_, err := startHistoryNode(t, handlers).db.Feed(background, "shop", FeedOptions{Position: "h:0"})
 		if !errors.Is(err, ErrCompacted) {
 			t.Error(err)
@@ -114,7 +116,7 @@ func TestLostChangesAreCompactedAndTheFeedDoesNotStartOver(t *testing.T) {
 	}
 	for position, handlers := range map[string]routes{
 		"":    {routeKeys: inTurn(twoPages, refusal(http.StatusGone, "snapshot_expired"))},
-		"h:0": {routeWatch: inTurn(reply(putText("p/a")+progressText("h:1")), gone)},
+		"h:0": {routeRead: inTurn(reply(putText("p/a")+progressText("h:1")), gone)},
 	} {
 		feed := startHistoryNode(t, handlers).feed(t, FeedOptions{Position: position})
 		expectEvents(t, &feed.iterator, "put p/a")
@@ -182,7 +184,7 @@ func spanText(bounds string) string {
 	return "event: delete_span\ndata: {" + bounds + `,"etag":"3"}` + "\n\n"
 }
 
-func version6(isCompact bool, read http.HandlerFunc) routes {
+func feedRoutes(isCompact bool, read http.HandlerFunc) routes {
 	description := fmt.Sprintf(`{"state":"active","compact":%v}`, isCompact)
 	return routes{routeFeed: reply(description), routeOpen: reply(`{"session":"7"}`), routeRead: read}
 }
@@ -190,7 +192,7 @@ func version6(isCompact bool, read http.HandlerFunc) routes {
 func TestCompactFeedKeepsItsSessionAndReportsSpansAndItsAge(t *testing.T) {
 	spans := spanText(`"start":"b","end":"d"`) + spanText(`"start_base64":"Yg==","end":""`)
 	idle := "id: h:3\nevent: idle\ndata: {\"time\":\"1970-01-01T00:00:00Z\"}\n\n"
-	n := startHistoryNode(t, version6(true, inTurn(
+	n := startHistoryNode(t, feedRoutes(true, inTurn(
 		reply(progressText("h:1")+spanText(`"start":"a"`)+progressText("h:2")), streamOf("h", spans+idle))))
 	feed := n.feed(t, FeedOptions{Compact: true})
 	for _, expected := range []string{"bc", "bcd"} {
@@ -217,7 +219,7 @@ func TestCompactFeedKeepsItsSessionAndReportsSpansAndItsAge(t *testing.T) {
 
 func TestProgressFollowsItsChangesOnceItIsDue(t *testing.T) {
 	text := putText("a") + progressText("h:1") + putText("b") + progressText("h:2") + checkpointText("h:3")
-	feed := startHistoryNode(t, version6(false, reply(text))).feed(t, FeedOptions{Position: "h:0", Status: true})
+	feed := startHistoryNode(t, feedRoutes(false, reply(text))).feed(t, FeedOptions{Position: "h:0", Status: true})
 	feed.reportedAt = time.Now().Add(time.Hour)
 	expectEvents(t, &feed.iterator, "connected", "put a", "put b")
 	feed.reportedAt = time.Now().Add(-time.Hour)
@@ -229,13 +231,13 @@ func TestTakeoverAndConversionUnderAnOldProgramEndTheFeed(t *testing.T) {
 		"feed_taken_over": refusal(http.StatusConflict, "feed_taken_over"),
 		"compact_feed":    streamOf("h", spanText(`"start":"","end":""`)+checkpointText("h:2")),
 	} {
-		n := startHistoryNode(t, version6(false, inTurn(reply(progressText("h:1")), read)))
+		n := startHistoryNode(t, feedRoutes(false, inTurn(reply(progressText("h:1")), read)))
 		feed := n.feed(t, FeedOptions{Position: "h:0", Exclusive: code == "feed_taken_over"})
 		if feed.Next() || !hasCode(feed.Err(), code) {
 			t.Error(code, feed.Err())
 		}
 	}
-	handlers := version6(true, nil)
+	handlers := feedRoutes(true, nil)
 	handlers[routeOpen] = refusal(http.StatusConflict, "feed_in_use")
 	_, err := startHistoryNode(t, handlers).db.Feed(background, "shop", FeedOptions{Compact: true})
 	if !errors.Is(err, ErrFeedInUse) || !errors.Is(err, ErrConditionFailed) {

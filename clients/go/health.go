@@ -174,13 +174,9 @@ func (c *cluster) runProbe(p probe) {
 	if a != nil && c.pool.files.areNewerAfter(a) {
 		a = c.exchange(livez, way, p)
 	}
-	var found report
-	if a != nil && a.err == nil {
-		found = reportOf(a)
-		// From where the client runs, a learned private address may lead to another cluster.
-		if found.id == "" && (!to.isGiven || c.isNamed) {
-			found.id, a.err = c.askForCluster(p, a.hasOtherID)
-		}
+	// Such an old node would ignore the headers of a request.
+	if a != nil && a.err == nil && a.field("Multiraft-Cluster") == "" && a.field("Multiraft-Bundles") == "" {
+		a.err = tooOld()
 	}
 
 	c.mutex.Lock()
@@ -192,7 +188,7 @@ func (c *cluster) runProbe(p probe) {
 	case a == nil:
 	case a.err == nil:
 		to.noteRoundTrip(a.progress() - a.startedAt)
-		c.passProbe(a, found)
+		c.passProbe(a, reportOf(a))
 	case to.servedAt < p.began:
 		c.markDown(to, a.err)
 	}
@@ -210,23 +206,6 @@ func (c *cluster) passProbe(a *attempt, found report) {
 	a.to.replacesIDs = a.hasOtherID
 	a.to.noteSender(&a.response, clock())
 	c.noteReport(a.to, found)
-}
-
-// askForCluster serves for nodes of 0.3.0, whose headers name no cluster. It runs without the mutex.
-func (c *cluster) askForCluster(p probe, acceptsOtherID bool) (id string, err *Error) {
-	var info struct{ ID string }
-	r := &request{method: http.MethodGet, target: "/v1/cluster", result: &info}
-	switch a := c.exchange(r, route{to: p.to, acceptsOtherID: acceptsOtherID}, p); {
-	case a == nil:
-		return "", noResponse(p.to)
-	case info.ID != "":
-		return info.ID, nil
-	case p.to.isGiven && a.err != nil && (a.err.Kind == ErrForbidden || a.err.Kind == ErrUnauthenticated):
-		return "", nil // A user without the role monitor has to trust the given addresses.
-	case a.err != nil && a.err.Kind == ErrUnavailable:
-		return "", a.err
-	}
-	return "", unavailable("unreachable", p.to.String()+" has not confirmed its cluster; check that node")
 }
 
 // exchange sends one request of a probe, and marks the address as down if it stays silent. It

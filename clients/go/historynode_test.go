@@ -1,8 +1,10 @@
 package multiraft
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -42,11 +44,11 @@ type recorded struct {
 // startHistoryNode takes the handlers that differ from the usual ones. Nil removes a route.
 func startHistoryNode(t *testing.T, handlers routes) *historyNode {
 	all := routes{
-		routeFeed:     reply(`{"prefix":"p/","start":"p/","end":"p0","state":"active"}`),
+		routeFeed:     reply(`{"prefix":"p/","start":"p/","end":"p0","state":"active","compact":false}`),
 		routeSnapshot: reply(`{"id":"s1","position":"h:0","time":"` + mockTime + `"}`),
 		routeRestart:  noContent, routeAck: noContent, routeRenew: noContent, routeRelease: noContent,
-		routeKeys:  twoPages,
-		routeWatch: streamOf("h", checkpointText("h:0")),
+		routeKeys: twoPages,
+		routeRead: streamOf("h", checkpointText("h:0")),
 	}
 	for route, handler := range handlers {
 		all[route] = handler
@@ -54,7 +56,9 @@ func startHistoryNode(t *testing.T, handlers routes) *historyNode {
 	n := &historyNode{}
 	n.node = startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		call := recorded{route: r.Method + " " + r.URL.Path, query: r.URL.Query(), header: r.Header}
-		json.NewDecoder(r.Body).Decode(&call.body)
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		json.Unmarshal(body, &call.body)
 		n.mutex.Lock()
 		n.log = append(n.log, call)
 		n.mutex.Unlock()

@@ -21,7 +21,7 @@ var errReplaced = errors.New("the cluster has been replaced")
 
 // identity is the cluster that a client uses.
 type identity struct {
-	id            string // Empty as long as the nodes name none, like those of 0.3.0.
+	id            string // Empty as long as the nodes have no cluster yet.
 	isNamed       bool   // The application has given the id.
 	isChosen      bool
 	firstReportAt instant

@@ -24,7 +24,7 @@ type node struct {
 	*httptest.Server
 	address                       string
 	cluster, peer                 atomic.Value // Strings.
-	isOld, isFrozen               atomic.Bool  // An old node does not name its cluster in a header.
+	isOld, isFrozen               atomic.Bool  // An old node neither sends nor reads Multiraft-Cluster.
 	probes, requests, connections atomic.Int32
 	// If set before the start, it sees each request first, and returns whether it has handled it.
 	intercept func(http.ResponseWriter, *http.Request) bool
@@ -67,8 +67,8 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request, handle http.Handler
 		hang(w, r)
 	case wanted != "" && wanted != cluster && !n.isOld.Load():
 		refuse(w, http.StatusMisdirectedRequest, "wrong_cluster")
-	case path == "/livez" || path == "/v1/cluster" || path == "/v1/nodes":
-		fmt.Fprintf(w, `{"id":%q,"nodes":[{"api_address":%q}]}`, cluster, n.peer.Load())
+	case path == "/livez" || path == "/v1/nodes":
+		fmt.Fprintf(w, `{"nodes":[{"api_address":%q}]}`, n.peer.Load())
 	case path == "/readyz":
 		http.NotFound(w, r) // The tests rely on the client's first choice, so no survey may move it.
 	default:

@@ -74,9 +74,9 @@ const (
 )
 
 type rejection struct {
-	status                                 int
-	code, outcome                          string
-	isWrite, isOptional, hasNewCredentials bool
+	status                     int
+	code, outcome              string
+	isWrite, hasNewCredentials bool
 }
 
 type reaction struct {
@@ -89,8 +89,7 @@ func onRefusal(r rejection) reaction {
 	isUnrouted := r.outcome == "" && (r.status < 500 || r.status == http.StatusServiceUnavailable)
 	next := reaction{action: actionEnd, isInDoubt: r.isWrite && r.outcome != "not_applied" && !isUnrouted}
 	isStored := r.code == "precondition_failed" || r.code == "not_a_number" || r.code == "overflow"
-	isPermanent := r.code == "no_space" || r.code == "idempotency_key_expired" || r.code == "response_expired" ||
-		(r.isOptional && r.code == "upgrade_needed")
+	isPermanent := r.code == "no_space" || r.code == "idempotency_key_expired" || r.code == "response_expired"
 	switch {
 	case r.status == http.StatusUnauthorized && r.hasNewCredentials:
 		next.action = actionRetry

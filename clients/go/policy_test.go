@@ -47,7 +47,7 @@ func errorName(status int, code string) string {
 var deciders = map[string]func(facts) facts{
 	"refusal": func(f facts) facts {
 		r := onRefusal(rejection{status: f.count("status"), code: f.text("code"), outcome: f.text("outcome"),
-			isWrite: f.flag("is_write"), isOptional: f.flag("is_optional"), hasNewCredentials: f.flag("has_new_credentials")})
+			isWrite: f.flag("is_write"), hasNewCredentials: f.flag("has_new_credentials")})
 		return facts{"action": string(r.action), "error": errorName(f.count("status"), f.text("code")),
 			"is_in_doubt": r.isInDoubt, "needs_lane": r.needsLane, "needs_new_connection": r.needsNewConnection}
 	},

@@ -4,25 +4,10 @@ import (
 	"context"
 	"net/http"
 	"sort"
-	"sync/atomic"
 	"time"
 )
 
-const (
-	versionCheckInterval      = 5 * time.Second
-	reservationReleaseTimeout = 250 * time.Millisecond
-)
-
-// versionCheck records whether the cluster has version 6, which a successful refresh proves.
-type versionCheck struct {
-	passedIn atomic.Uint64 // An epoch.
-	nextAt   atomic.Int64  // An instant.
-}
-
-func (v *versionCheck) claim() bool {
-	at, now := v.nextAt.Load(), clock()
-	return now >= instant(at) && v.nextAt.CompareAndSwap(at, int64(now+versionCheckInterval))
-}
+const reservationReleaseTimeout = 250 * time.Millisecond
 
 type jsonSelector struct {
 	operand
@@ -119,32 +104,21 @@ func (r *refreshed) scan(b bounds, o ScanOptions) (first []Item, rest bounds) {
 	return nil, b
 }
 
-// canRefresh needs a pinned keyspace.
-func (k *Keyspace) canRefresh() bool {
-	return k.group == "" && epoch(k.caller.version.passedIn.Load()) == k.epoch
-}
-
-// refresh returns nil if it has failed, or if the cluster was recently found to be too old.
-func (k *Keyspace) refresh(ctx context.Context, selectors []selector, isConsistent bool, reserve *jsonReserve) *refreshed {
-	if !k.canRefresh() && (k.group != "" || !k.caller.version.claim()) {
-		return nil
-	}
+func (k *Keyspace) refresh(ctx context.Context, selectors []selector, isConsistent bool, reserve *jsonReserve) (*refreshed, error) {
 	var response struct {
 		Results              []struct{ Items []jsonItem }
 		Consistent, Reserved bool
 	}
 	r := k.request(http.MethodPost, "/txn/refresh", "")
-	r.result, r.isOptional = &response, true
+	r.result = &response
 	body := struct {
 		Keys       []jsonSelector `json:"keys"`
 		Consistent bool           `json:"consistent"`
 		Reserve    *jsonReserve   `json:"reserve,omitempty"`
 	}{encodeSelectors(selectors), isConsistent, reserve}
-	if _, err := k.callNewRoute(ctx, r, body); err != nil {
-		return nil
+	if _, err := k.callJSON(ctx, r, body); err != nil {
+		return nil, err
 	}
-	k.caller.version.passedIn.Store(uint64(k.epoch))
-	k.caller.version.nextAt.Store(0)
 	result := &refreshed{isReserved: response.Reserved, items: map[string]*Item{}}
 	if len(response.Results) == len(selectors) {
 		result.isConsistent = response.Consistent
@@ -156,7 +130,7 @@ func (k *Keyspace) refresh(ctx context.Context, selectors []selector, isConsiste
 			result.add(selectors[i], items)
 		}
 	}
-	return result
+	return result, nil
 }
 
 // releaseReservation ignores the context of the transaction, which may have been cancelled.
@@ -164,6 +138,6 @@ func (k *Keyspace) releaseReservation(id string, selectors []selector) {
 	ctx, cancel := context.WithTimeout(context.Background(), reservationReleaseTimeout)
 	defer cancel()
 	r := k.request(http.MethodPost, "/txn/release", "")
-	r.isOptional, r.needsNoSlot = true, true
-	_, _ = k.callNewRoute(ctx, r, map[string]any{"id": id, "keys": encodeSelectors(selectors)}) // Otherwise it expires.
+	r.needsNoSlot = true
+	_, _ = k.callJSON(ctx, r, map[string]any{"id": id, "keys": encodeSelectors(selectors)}) // Otherwise it expires.
 }

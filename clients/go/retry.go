@@ -68,8 +68,8 @@ func (k *Keyspace) stampInAdvance(ctx context.Context, r *request) error {
 			return err
 		}
 		if s, e = k.caller.cluster.newStamp(); s == nil {
-			return unavailable("upgrade_needed", "a retry hook needs the id and the time of the cluster, so nothing was "+
-				"sent; upgrade all nodes to 0.4.0 or later, or wait until they have started")
+			return unavailable("unavailable", "a retry hook needs the id and the time of the cluster, so nothing was "+
+				"sent; wait until the nodes have started")
 		}
 	}
 	if r.stamp, r.isNew = s, true; r.epoch == 0 {

@@ -68,7 +68,7 @@ func (k *Keyspace) takeSnapshot(ctx, lifetime context.Context, o SnapshotOptions
 	r := k.request(http.MethodPost, "/snapshots", "")
 	r.result, r.isLongWork = &created, true
 	body := jsonSnapshot{[]byte(o.Prefix), []byte(o.Start), []byte(o.End), wholeSeconds(o.TTL)}
-	a, err := k.callNewRoute(ctx, r, body)
+	a, err := k.callJSON(ctx, r, body)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (k *Keyspace) OpenSnapshot(ctx context.Context, id string, ttl time.Duratio
 	if len(id) > snapshotIDBytesMax || !snapshotIDPattern.MatchString(id) {
 		return nil, invalid("the id of a snapshot must be the unchanged result of its ID")
 	}
-	a, err := k.callNewRoute(ctx, k.request(method, "/snapshots/"+id, ""), body)
+	a, err := k.callJSON(ctx, k.request(method, "/snapshots/"+id, ""), body)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (s *Snapshot) end(shouldRelease bool) {
 		if s.endRenewals(); shouldRelease {
 			ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 			defer cancel()
-			_, _ = s.keyspace.callNewRoute(ctx, s.request(http.MethodDelete), nil)
+			_, _ = s.keyspace.callJSON(ctx, s.request(http.MethodDelete), nil)
 		}
 		s.keyspace.closers.remove(s)
 	})
@@ -226,7 +226,7 @@ func (s *Snapshot) renew(lifetime context.Context, ttl time.Duration) {
 		sentAt, r := clock(), s.request(http.MethodPatch)
 		r.needsNoSlot, r.isRenewal = true, true
 		ctx, cancel := context.WithTimeout(lifetime, ttl/4)
-		_, err := s.keyspace.callNewRoute(ctx, r, jsonSnapshot{TTL: wholeSeconds(ttl)})
+		_, err := s.keyspace.callJSON(ctx, r, jsonSnapshot{TTL: wholeSeconds(ttl)})
 		cancel()
 		switch {
 		case err == nil:

@@ -49,8 +49,8 @@ func TestEveryReadNamesTheSnapshotAndStaysWithinItsKeys(t *testing.T) {
 	}
 }
 
-func TestWrongSnapshotOptionsSendNothingAndAnOldNodeAsksForAnUpgrade(t *testing.T) {
-	n := startHistoryNode(t, routes{routeSnapshot: nil})
+func TestWrongSnapshotOptionsSendNothing(t *testing.T) {
+	n := startHistoryNode(t, nil)
 	for _, options := range []SnapshotOptions{{TTL: time.Second}, {TTL: 25 * time.Hour}, {Prefix: "p", Start: "pa"}} {
 		if _, err := n.db.Snapshot(background, options); !errors.Is(err, ErrInvalidRequest) {
 			t.Error(options, err)
@@ -59,9 +59,8 @@ func TestWrongSnapshotOptionsSendNothingAndAnOldNodeAsksForAnUpgrade(t *testing.
 	if _, err := n.db.Group(1).Snapshot(background, SnapshotOptions{}); !errors.Is(err, ErrInvalidRequest) {
 		t.Error(err)
 	}
-	_, err := n.db.Snapshot(background, SnapshotOptions{})
-	if !errors.Is(err, ErrUnavailable) || !hasCode(err, "upgrade_needed") || len(n.calls("")) != 1 {
-		t.Error(err, n.calls(""))
+	if len(n.calls("")) > 0 {
+		t.Error(n.calls(""))
 	}
 }
 

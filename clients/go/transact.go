@@ -12,8 +12,6 @@ const (
 	// After a conflict, a commit is sent only if a margin of time between these two is left.
 	commitMarginMin = 250 * time.Millisecond
 	commitMarginMax = 2 * time.Second
-
-	versionCheckTimeoutMax = time.Second
 )
 
 // Txn is one run of the function of [Keyspace.Transact]. It keeps the writes until the commit.
@@ -79,8 +77,10 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 		}
 		if left := lastStart - clock(); left > 0 {
 			refreshCtx, cancel := context.WithTimeout(ctx, left)
-			isReady := c.afterConflict(refreshCtx, txn)
-			if cancel(); isReady {
+			isReady, err := c.afterConflict(refreshCtx, txn)
+			if cancel(); err != nil {
+				return err
+			} else if isReady {
 				continue
 			}
 		}
@@ -163,20 +163,12 @@ func (t *Txn) hasReadOneState() bool {
 	return len(t.waits) == 1 && len(t.reads.scans) == 0
 }
 
-// omitSums lets the adds to keys that were not read commute, provided that the cluster can.
+// omitSums lets the adds to keys that were not read commute, in the sharded keyspace.
 func (t *Txn) omitSums() {
 	for i := range t.writes {
 		op := &t.writes[i]
-		if _, isRead := t.reads.etags[op.key]; op.kind != opAdd || isRead {
-			continue
-		}
-		if !t.keyspace.canRefresh() {
-			deadline, _ := t.ctx.Deadline()
-			ctx, cancel := context.WithTimeout(t.ctx, shorter(time.Until(deadline)/4, versionCheckTimeoutMax))
-			t.keyspace.refresh(ctx, []selector{keySelector(op.key, useRead)}, false, nil)
-			cancel()
-		}
-		op.omitsSum = t.keyspace.canRefresh()
+		_, isRead := t.reads.etags[op.key]
+		op.omitsSum = op.kind == opAdd && !isRead && t.keyspace.group == ""
 	}
 }
 

@@ -56,7 +56,7 @@ func TestAnotherHistoryWithTheSameETagIsNoticed(t *testing.T) {
 		w.Header().Set("Multiraft-History", "first")
 		fmt.Fprint(w, "id: 5\n\n")
 	}, page("old"), func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Multiraft-History") != "first" || r.Header.Get("Last-Event-ID") != "5" {
+		if r.Header.Get("Last-Event-ID") != "first:5" {
 			t.Error(r.Header)
 		}
 		refuse(w, http.StatusGone, "compacted")
@@ -103,15 +103,14 @@ func TestWatcherWithoutStatusHasOnlyChanges(t *testing.T) {
 // mongodb/specifications#533
 func TestWatcherHasItsGivenPositionBeforeANodeHasSentAnEvent(t *testing.T) {
 	long := "h:" + strings.Repeat("1", watchHeaderBytesMax)
-	for position, headers := range map[string]string{"h:5": "h 5", "5": " 5", "h:": " h:", long: " "} {
+	for position, header := range map[string]string{"h:5": "h:5", long: ""} {
 		n := startHistoryNode(t, routes{routeWatch: streamOf("", ""), routeLongWatch: streamOf("", "")})
 		watcher, err := n.db.Watch(background, WatchOptions{Position: position, Status: true})
 		check(t, err)
 		expectEvents(t, &watcher.iterator, "connected", "progress "+position)
 		call := n.calls("")[0]
-		if call.header.Get("Multiraft-History")+" "+call.header.Get("Last-Event-ID") != headers ||
-			(call.body["position"] == long) != (position == long) {
-			t.Error(headers, call.header)
+		if call.header.Get("Last-Event-ID") != header || (call.body["position"] == long) != (position == long) {
+			t.Error(header, call.header)
 		}
 	}
 }

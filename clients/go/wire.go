@@ -3,7 +3,6 @@ package multiraft
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"time"
 )
@@ -61,7 +60,7 @@ type jsonAck struct {
 }
 
 type jsonFeed struct {
-	Compact                   *bool  // Nil below cluster version 6.
+	Compact                   *bool  // Nil if the cluster is too old.
 	LostDetail                string `json:"lost_detail"`
 	State, Prefix, Start, End string
 	BinaryPrefix              []byte `json:"prefix_base64"`
@@ -76,21 +75,15 @@ func (j *jsonFeed) span() Span {
 	return Span{Start: j.Start + string(j.BinaryStart), End: j.End + string(j.BinaryEnd)}
 }
 
-// callNewRoute calls a route that older nodes lack. The request must be safe to repeat.
-func (k *Keyspace) callNewRoute(ctx context.Context, r *request, body any) (a *attempt, err error) {
+// callJSON sends the body, if there is one, as JSON. The request must be safe to repeat.
+func (k *Keyspace) callJSON(ctx context.Context, r *request, body any) (a *attempt, err error) {
 	if body != nil {
 		r.header += "Content-Type: application/json\r\n"
 		if r.body, err = json.Marshal(body); err != nil {
 			return nil, err
 		}
 	}
-	a, err = k.caller.call(ctx, r)
-	var failure *Error
-	if errors.As(err, &failure) && (failure.Code == "no_such_path" || failure.Code == "method_not_allowed") {
-		return nil, &Error{Kind: ErrUnavailable, Code: "upgrade_needed", RequestID: failure.RequestID,
-			Detail: "snapshots and feeds need cluster version 5; upgrade all nodes"}
-	}
-	return a, err
+	return k.caller.call(ctx, r)
 }
 
 // operand is a comparison, or the arguments of an operation.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 )
 
 // callName names the application's call, whose result a retry has to return.
@@ -56,13 +55,7 @@ func (k *Keyspace) txn(ctx context.Context, call callName, r TxnRequest) (result
 	if err != nil {
 		return result, err
 	}
-	result, err = k.write(ctx, write{call: call, body: body, then: r.Then, otherwise: r.Else}, nil)
-	var failure *Error
-	if errors.As(err, &failure) && failure.Kind == ErrInvalidRequest && strings.Contains(failure.Detail, "unknown field") {
-		err = &Error{Kind: ErrUnavailable, Code: "upgrade_needed", RequestID: failure.RequestID, Detail: "scans and counts " +
-			"in transactions, and KeepTTL, need cluster version 5; upgrade all nodes (" + failure.Detail + ")"}
-	}
-	return result, err
+	return k.write(ctx, write{call: call, body: body, then: r.Then, otherwise: r.Else}, nil)
 }
 
 func (r *TxnRequest) encode() (body []byte, err error) {

@@ -92,7 +92,6 @@ class PolicyTest : public CallerFixture {
                             .code = facts.text("code"),
                             .outcome = facts.text("outcome"),
                             .is_write = facts.flag("is_write"),
-                            .may_retry = !facts.flag("is_optional"),
                             .has_new_credentials = facts.flag("has_new_credentials")});
     const std::map<policy::Action, const char*> names = {
         {policy::Action::kRetry, "retry"},

@@ -18,9 +18,6 @@ import bundles
 from harness import eventually
 
 DELAY_S = 0.2
-NEW_HEADERS = [
-    "Multiraft-" + name
-    for name in ("Bundles", "Cluster", "Heartbeat", "History", "Timeout", "Leader-Wait")]
 
 
 class Fault(enum.Enum):
@@ -79,13 +76,6 @@ class Message:
         """The route "txn" does not include those below it."""
         pattern = rf"\w+ /v1/(groups/\d+/)?({routes})\b(?!/refresh|/release)"
         return bool(re.match(pattern, self.head.decode("latin-1")))
-
-
-def as_in_0_3_0(message: Message) -> Message:
-    """Removes the headers that a node of 0.3.0 neither reads nor sends."""
-    for name in NEW_HEADERS:
-        message = message.with_header(name, None)
-    return message
 
 
 def read_message(stream: BinaryIO) -> Message:
@@ -198,7 +188,7 @@ class FaultProxy:
                 plan.requests.append(request)
                 self.spoiled_requests += client in self.spoiled
                 fault = self.spoiled.get(client) or plan.choose(request)
-                if plan.hides_nodes and request.is_for("cluster|nodes"):
+                if plan.hides_nodes and request.is_for("nodes"):
                     fault = problem(403, "forbidden")
                 request = plan.edit_request(request)
                 if fault is Fault.HOLD:

@@ -1,4 +1,4 @@
-"""What `transact` does after a conflict: refreshes, reservations, and older clusters."""
+"""What `transact` does after a conflict: refreshes and reservations."""
 
 import base64
 import json
@@ -9,8 +9,6 @@ import pytest
 from driver import REPLY_DEADLINE_S, at_once, outcome, step
 from fault_proxy import Fault, problem
 from harness import eventually
-
-REFUSALS = [problem(404, "no_such_path"), problem(503, "upgrade_needed")]
 
 
 def bodies(cluster, route):
@@ -39,20 +37,6 @@ def reads_after_last_refresh(cluster):
 
 def interfere(key, *runs):
     return step("interfere", key, b"7", runs=list(runs))
-
-
-@pytest.fixture
-def db(driver, cluster, prefix):
-    """It already knows the version of the cluster."""
-    client = driver.open(cluster.endpoints)
-
-    def sends_no_sum():
-        client.transact(steps=[step("add", prefix + b"~", by="1")])
-        return bodies(cluster, "txn")[-1]["then"][0]["add"].get("sum") is False
-
-    eventually(sends_no_sum, "the client learns the version")
-    cluster.plan.requests.clear()
-    return client
 
 
 @pytest.mark.smoke
@@ -256,28 +240,17 @@ def test_ManyRivals_AllFinish_AlsoIfTheyOutnumberTheSlotsOfTheirClient(drivers, 
         assert balances == [1000 - 140 * done, 1000 + 140 * done], driver.language
 
 
-@pytest.mark.parametrize("refusal", REFUSALS, ids=["old_node", "old_cluster"])
-def test_OlderCluster_IsAskedRarely_AndItsUpgradeIsNoticed(drivers, cluster, new_proxy, prefix,
-                                                           refusal):
+def test_Refresh_BelowClusterVersion6_FailsTheTransaction(drivers, cluster, prefix):
     def check(driver):
-        def refuse(request):
-            return refusal if request.is_for("txn/refresh") else None
-
-        def order():
-            steps = [step("get", key), step("add", key + b"/count", by="1"), interfere(key, 1, 2)]
-            assert db.transact(steps=steps)["runs"] == 3
-            return any(b'"sum"' in request.body for request in proxy.plan.requests)
-
-        proxy = new_proxy(cluster.nodes[1], choose=refuse)
-        db, began = driver.open([proxy.address]), time.monotonic()
+        db = driver.open(cluster.endpoints, timeout=4)
         key = db.own(prefix)
-        assert not any(order() for _ in range(10)), driver.language
-        checks = [each for each in proxy.plan.requests if each.is_for("txn/refresh|txn/release")]
-        assert 1 <= len(checks) <= 1 + (time.monotonic() - began) / 5, driver.language
-        assert not any(each.header("Multiraft-Reservation") for each in proxy.plan.requests)
-        proxy.plan.choose = lambda request: None
-        eventually(order, f"{driver.language} notices the upgrade", 60, 0.5)
+        steps = [step("get", key), step("put", key, b"never"), interfere(key, 1)]
+        error = db.failure("transact", steps=steps)
+        assert (error.kind, error.code) == ("Unavailable", "upgrade_needed"), driver.language
+        assert db.get(key)["value"] == b"7"
 
+    refusal = problem(503, "upgrade_needed")
+    cluster.plan.choose = lambda request: refusal if request.is_for("txn/refresh") else None
     at_once(check, drivers)
 
 

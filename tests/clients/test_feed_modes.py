@@ -1,6 +1,5 @@
 """Compact feeds, copies that continue, one consumer at a time, and the age of a copy."""
 
-import dataclasses
 import json
 import random
 
@@ -265,31 +264,3 @@ def test_IdleFeed_DiffersFromAnOutage(drivers, cluster, new_feed, new_proxy):
         eventually(lambda: feed.next() and feed.staleness() < stale, "the copy is current again")
 
     at_once(check, drivers)
-
-
-def test_Consumers_BelowVersion6_ContinueAfterTheUpgrade(drivers, cluster, new_feed, prefix):
-    def hide_version(response):
-        return dataclasses.replace(response, body=response.body.replace(b'"compact"', b'"unknown"'))
-
-    def begin(driver):
-        db, name = driver.open(cluster.endpoints), new_feed()
-        error = db.handle().failure("feed", feed=name, exclusive=True)
-        assert (error.kind, error.code) == ("Unavailable", "upgrade_needed")
-        replica = Replica(db, name, compact=True, status=True, take_over=True)
-        assert replica.advance("connected") == ["put", "checkpoint", "connected"]
-        return replica
-
-    def resume(replica):
-        replica.advance_to(prefix + b"later")
-        replica.modes = {"exclusive": True, "status": True}
-        replica.restart()
-        replica.advance("idle")
-        assert replica.copy == contents(replica.db, prefix) and replica.puts == 2
-
-    cluster.put_all([prefix + b"before"], "")
-    cluster.plan.edit_response = hide_version
-    replicas = at_once(begin, drivers)
-    assert not any(each.is_for(r"feeds/\S+/(open|read)") for each in cluster.plan.requests)
-    cluster.plan.edit_response = lambda response: response
-    cluster.put_all([prefix + b"later"], "")
-    at_once(resume, replicas)

@@ -5,7 +5,7 @@ import uuid
 
 import pytest
 from driver import at_once, outcome, step
-from fault_proxy import Fault, as_in_0_3_0
+from fault_proxy import Fault
 from harness import eventually
 
 
@@ -128,33 +128,15 @@ def test_NamedCluster_IsTheOnlyOneThatIsUsed(drivers, cluster, stranger, new_pro
     assert keys_of(stranger, prefix) == 0
 
 
-def test_NamedCluster_IsConfirmed_ByNodesWithoutTheHeader(drivers, stranger, new_proxy, prefix):
+def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, stranger, new_proxy,
+                                                      prefix):
     def check(driver):
-        edits = dict(edit_request=as_in_0_3_0, edit_response=as_in_0_3_0)
-        endpoints = [new_proxy(stranger, hides_nodes=False, **edits).address]
-        assert driver.open(endpoints, cluster=id_of(stranger)).get(prefix) is None
-        error = driver.open(endpoints, cluster="12345", timeout=4).failure("put", prefix, b"")
-        assert (error.kind, error.code) == ("Unavailable", "wrong_cluster"), error
-        # A user who may not ask is served.
-        endpoints = [new_proxy(stranger, **edits).address]
-        assert driver.open(endpoints, cluster=id_of(stranger)).get(prefix) is None
-
-    at_once(check, drivers)
-    assert keys_of(stranger, prefix) == 0
-
-
-@pytest.mark.parametrize("version", ["current", "0.3.0"])
-def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, stranger, new_proxy, prefix,
-                                                      version):
-    def check(driver):
-        entrance = new_proxy(cluster.nodes[1], hides_nodes=False, **edits)
+        entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
         db = driver.open([entrance.address])
         entrance.wait_for_discovery(lambda: db.get(prefix))
         entrance.plan.script(Fault.DROP_RESPONSE, Fault.DROP_REQUEST, Fault.DROP_REQUEST)
         db.count_to(db.own(prefix), 2)
 
-    edits = dict(edit_request=as_in_0_3_0, edit_response=as_in_0_3_0) if version == "0.3.0" else {}
-    vars(cluster.plan).update(edits)
     try:
         for proxy in cluster.proxies:
             proxy.lead_to(stranger.api_port)
@@ -223,25 +205,3 @@ def test_ScanAndTransaction_NeverMixTwoClusters(drivers, cluster, stranger, new_
     cluster.put_all(keys, "of the old cluster")
     cluster.split(keys[1])  # A page ends where a range ends.
     at_once(lambda case: case[0](case[1]), itertools.product([scan, transact], drivers))
-
-
-@pytest.mark.smoke
-def test_Nodes_WithoutTheNewHeaders_ServeEveryCall(driver, cluster, new_proxy, prefix):
-    entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
-    for plan in cluster.plan, entrance.plan:
-        plan.edit_request = plan.edit_response = as_in_0_3_0
-    db = driver.open([entrance.address])
-    watch, lock, sums = db.watch(prefix=prefix + b"n"), db.handle(), itertools.count(1)
-    lock.lock(prefix + b"lock", ttl=300)
-
-    def write_and_watch():
-        count = str(next(sums))
-        assert db.add(prefix + b"n", by="1") == count
-        assert watch.changes(1) == [("put", prefix + b"n", count.encode())]
-
-    entrance.wait_for_discovery(write_and_watch)
-    entrance.close()
-    write_and_watch()
-    watch.unwatch()
-    lock.unlock()
-    assert db.get(prefix + b"lock") is None

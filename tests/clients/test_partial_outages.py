@@ -87,7 +87,7 @@ def test_Transactions_ThatConflictUntilTheirDeadline_AreNotInDoubt(driver, nodes
                                                                    prefix):
     def refuse_refreshes(request):
         """With reservations, all of these transactions would commit."""
-        return problem(404, "no_such_path") if request.is_for("txn/refresh") else None
+        return problem(403, "forbidden") if request.is_for("txn/refresh") else None
 
     def only_conflicts():
         writer = rival.begin("load", hot, seconds=1, workers=2, write=True)

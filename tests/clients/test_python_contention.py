@@ -23,9 +23,8 @@ def conflict(monkeypatch):
         asyncio.run(contention.after_conflict(used, True, seconds, waits, 0))
         return sent
 
-    sent, contention = [], _contention.Contention(mock.Mock(), 0)
+    sent, contention = [], _contention.Contention(mock.Mock(group=None), 0)
     monkeypatch.setattr(_contention, "refresh", refresh)
-    monkeypatch.setattr(_contention, "can_refresh", lambda keys: True)
     monkeypatch.setattr(_contention.Reservation, "release", mock.AsyncMock())
     return report
 

@@ -20,19 +20,22 @@ class FeedHandler(Handler):
 
     def do_GET(self):
         node, route = self.server, self.path.split("?")[0]
-        if not route.startswith(("/v1/snapshots", "/v1/feeds", "/v1/kv", "/v1/watch")):
+        if not route.startswith(("/v1/snapshots", "/v1/feeds", "/v1/kv", "/v1/txn")):
             return super().do_GET()
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         node.requests.append(name := f"{self.command} {route}")
         node.bodies[name] = json.loads(body or b"{}")
         if gate := node.gates.get(name):
             gate.wait()
-        if route in ("/v1/watch", "/v1/feeds/f/read"):
+        if route == "/v1/feeds/f/read":
             return self.respond(200, node.stream, is_stream=True)
+        if refusal := node.refusals.get(name):
+            return self.respond(refusal[0], json.dumps(refusal[1]).encode())
         documents = {
             "POST /v1/snapshots": {"id": "s/1", "position": "h:1", "time": TIME},
             "GET /v1/feeds/f": node.feed,
             "POST /v1/feeds/f/open": {"session": "7"},
+            "POST /v1/txn": {"succeeded": False, "results": []},
             "GET /v1/kv": {"items": [{"key": "a", "value": "1", "etag": "1"}], "count": 1},
         }
         self.respond(200, json.dumps(documents.get(name, {})).encode())
@@ -47,7 +50,7 @@ RENEWAL, RELEASE = "PATCH /v1/snapshots/s%2F1", "DELETE /v1/snapshots/s%2F1"
 def node():
     with Node() as server:
         server.RequestHandlerClass, server.gates = FeedHandler, {}
-        server.feed, server.bodies = {"state": "active"}, {}
+        server.feed, server.bodies, server.refusals = {"state": "active", "compact": False}, {}, {}
         server.stream = CHANGE + b'id: h:2\nevent: checkpoint\ndata: {"time":"%s"}\n\n' % (
             TIME.encode())
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
@@ -113,7 +116,7 @@ def test_Feed_ThatIsForgotten_StopsRenewing(db, monkeypatch):
     eventually(lambda: not background_threads(), "the renewals end")
 
 
-@pytest.mark.parametrize("request_name", ["GET /v1/kv", RELEASE, "GET /v1/watch"])
+@pytest.mark.parametrize("request_name", ["GET /v1/kv", RELEASE, "POST /v1/feeds/f/read"])
 def test_AsyncFeed_ThatIsCancelledAtAnyRequest_LosesNoEvent(node, request_name):
     async def main():
         events = []
@@ -190,7 +193,7 @@ def test_Progress_IsReportedOnlyWhenItIsDue(node, db, monkeypatch, seconds, expe
 
 
 def test_Feed_ThatIsConvertedUnderAnOldProgram_FailsAtEveryRead(node, db):
-    node.feed["compact"], node.stream = False, SPAN % b"d" + node.stream
+    node.stream = SPAN % b"d" + node.stream
     with db.feed("f", position="h:1") as feed:
         for _ in range(2):
             with pytest.raises(multiraft.InvalidRequest, match="compact=True"):
@@ -210,3 +213,28 @@ def test_ExplicitGroup_HasNoSnapshotsAndFeeds(db):
     for call in db.group(7).snapshot, lambda: db.group(7).feed("f"):
         with pytest.raises(multiraft.InvalidRequest, match="sharded keyspace"):
             call()
+
+
+def test_Cluster_ThatIsTooOld_IsRefused(node, db):
+    def expect_refusal(call, *arguments):
+        with pytest.raises(multiraft.Unavailable, match="library of its release.*upgrade_needed"):
+            call(*arguments)
+
+    def order(txn):
+        txn.get("a")
+        txn.add("b")
+
+    node.is_old = True
+    with multiraft.Client(node.address, timeout=3600) as other:
+        expect_refusal(other.put, "a", "1")
+    assert set(node.requests) == {"/livez"}
+
+    node.is_old = False
+    del node.feed["compact"]
+    expect_refusal(db.feed, "f")
+    assert not any(request.startswith("POST") for request in node.requests)
+    node.refusals["POST /v1/txn/refresh"] = 404, {"code": "no_such_path"}
+    expect_refusal(db.transact, order)
+    node.refusals["POST /v1/txn"] = 400, {"code": "bad_request", "detail": "the unknown field sum"}
+    expect_refusal(db.transact, order)
+    assert node.requests.count("POST /v1/txn/refresh") == 1

@@ -64,6 +64,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.path.startswith(self.server.compressed_paths):
             assert self.headers["Accept-Encoding"] == "identity"
             head += "Content-Encoding: zstd\r\n"
+        if not self.server.is_old:
+            head += "Multiraft-Cluster: 1\r\n"
         head += f"X-Request-Id: {self.headers['X-Request-Id']}\r\n\r\n"
         self.wfile.write(head.encode() + body)
         self.close_connection = is_stream
@@ -73,6 +75,7 @@ class Handler(BaseHTTPRequestHandler):
 
 class Node(ThreadingHTTPServer):
     request_queue_size = 256
+    is_old = False
     silent_paths = ()
     compressed_paths = ()
     may_resume = None  # If set, a stream ends after its first event, and resuming waits for this.

@@ -1,4 +1,4 @@
-"""The Python library and the SQLite recipe of 0.4.0, on today's server and as they are upgraded."""
+"""The Python library and the SQLite recipe of 0.5.0, on today's server and as they are upgraded."""
 
 import contextlib
 import sqlite3
@@ -10,7 +10,7 @@ import pytest
 import recipes
 from harness import ROOT, STEADY
 
-RELEASE = "5abda7d"
+RELEASE = "fd1ecbc"
 # It ends at the first checkpoint with the given count.
 CONSUMER = """
 import sys
@@ -41,7 +41,7 @@ def released(tmp_path):
     return directory
 
 
-def test_Consumer_Of_0_4_0_MissesNoChange_AtAnyStepOfItsUpgrade(new_cluster, released, tmp_path):
+def test_Consumer_Of_0_5_0_MissesNoChange_AtAnyStepOfItsUpgrade(new_cluster, released, tmp_path):
     def consume(library, recipe):
         blocks = recipes.blocks_of(recipe / "docs/use/recipes.md")
         [module] = (block for block in blocks if block.startswith("# sqlite_copy.py"))
@@ -62,11 +62,7 @@ def test_Consumer_Of_0_4_0_MissesNoChange_AtAnyStepOfItsUpgrade(new_cluster, rel
     assert node.ask("PUT", "/v1/feeds/stock", {"prefix": "stock/"}).status == 200
     with multiraft.Client([node.url], timeout=120) as db:
         db.put("stock/count", "0")
-        # A program of that release may start without a position at any time.
-        for library in released, ROOT, released:
-            for file in tmp_path.glob("copy.sqlite*"):
-                file.unlink()
-            consume(library, released)
+        consume(released, released)
         with contextlib.closing(sqlite3.connect(tmp_path / "copy.sqlite")) as sql:
             sql.executescript(JOURNAL)
             for library, recipe in (released, released), (ROOT, released), (ROOT, ROOT):

@@ -2,7 +2,7 @@
 
 import pytest
 from driver import step
-from fault_proxy import Fault, as_in_0_3_0, problem
+from fault_proxy import Fault, problem
 
 
 @pytest.fixture
@@ -84,8 +84,9 @@ def test_Failures_AreInDoubtOnlyIfAnAttemptWasLost(driver, cluster, prefix, jour
     assert (error.kind, error.retry_text) == ("OutcomeUnknown", texts_in(journal)[-1])
 
 
-def test_NodeOf030_GetsNoWriteWithAHook(driver, cluster, new_proxy, prefix, journal):
-    proxy = new_proxy(cluster.nodes[1], edit_request=as_in_0_3_0, edit_response=as_in_0_3_0)
+def test_Node_WithoutTheClustersTime_GetsNoHookedWrite(driver, cluster, new_proxy, prefix, journal):
+    proxy = new_proxy(cluster.nodes[1])
+    proxy.plan.edit_response = lambda response: response.with_header("Multiraft-Time", None)
     error = hooked(driver.open([proxy.address]), journal).failure("put", prefix, b"")
-    assert (error.kind, error.code) == ("Unavailable", "upgrade_needed")
+    assert (error.kind, error.code) == ("Unavailable", "unavailable")
     assert not proxy.plan.key_requests() and not texts_in(journal)

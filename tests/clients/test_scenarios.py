@@ -168,8 +168,8 @@ def test_Write_InDoubt_IsNeverReportedAsNotApplied(db, cluster, prefix):
 
 @pytest.mark.smoke
 def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
-    old_probe = Page(200, "Multiraft-Served-By: 1\r\n")
-    faults = {b"GET /livez": old_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
+    early_probe = Page(200, "Multiraft-Served-By: 1\r\nMultiraft-Bundles: true\r\n")
+    faults = {b"GET /livez": early_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
     cluster.plan.choose = lambda request: faults.get(request.head[:10])
     assert db.failure("put", prefix, b"v").kind == "OutcomeUnknown"
     assert len([request for request in cluster.plan.requests if request.body == b"v"]) <= 1

@@ -176,13 +176,6 @@ def test_Release_InAnOutage_ReportsNoError(drivers, cluster, new_proxy, prefix):
     at_once(check, drivers)
 
 
-def test_SnapshotsAndFeeds_OnANodeOf030_NeedAnUpgrade(db, cluster, prefix):
-    unknown = problem(404, "no_such_path")
-    cluster.plan.choose = lambda request: unknown if request.is_for("snapshots|feeds") else None
-    for error in db.handle().failure("snapshot"), db.handle().failure("feed", feed="billing"):
-        assert (error.kind, error.code) == ("Unavailable", "upgrade_needed")
-
-
 def open_by_id(db, snapshot_id, **options):
     handle = db.handle()
     handle.call("open_snapshot", text=snapshot_id, **options)

@@ -179,19 +179,6 @@ def test_Guests_WhoBookAtOnce_NeverExceedTheRoom(drivers, cluster, prefix):
     assert clients[0].count(prefix=prefix) == 3
 
 
-def test_NewFields_ThatANodeOf030Refuses_AskForAnUpgrade(db, cluster, prefix):
-    refusal = problem(400, "bad_request")
-    detail = '"compare[0]" has the unknown field "start_base64"'
-    refusal.body = json.dumps({**json.loads(refusal.body), "detail": detail})
-    cluster.plan.choose = lambda request: refusal if request.is_for("txn") else None
-    for error in (
-        db.failure("transact", steps=[step("scan", prefix=prefix), step("put", prefix, b"")]),
-        db.failure("put", prefix, b"", keep_ttl=True),
-    ):
-        assert (error.kind, error.code) == ("Unavailable", "upgrade_needed")
-        assert "cluster version 5" in error.message
-
-
 # -- Counters and many keys.
 
 

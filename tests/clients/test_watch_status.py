@@ -2,7 +2,7 @@
 
 import pytest
 from driver import at_once, step
-from fault_proxy import Fault, as_in_0_3_0, problem
+from fault_proxy import Fault, problem
 
 
 def kinds(events):
@@ -104,12 +104,3 @@ def test_Position_ThatIsWrong_FailsTheCallThatOpensTheWatch(db, stranger, prefix
     # Without its second half, a position must not become a watch that starts now.
     for damaged in own.partition(":")[0] + ":", ":", "?", "1 2", own + "\n", "\u00e4":
         assert failure(damaged) == "InvalidRequest", damaged
-
-
-def test_Position_IsSentInTheFormThatNodesOf030Know(db, cluster, prefix):
-    position = db.watch(prefix=prefix, status=True).through("progress")[-1]["position"]
-    db.put(prefix, b"later")
-    cluster.plan.edit_request = cluster.plan.edit_response = as_in_0_3_0
-    assert db.watch(prefix=prefix, position=position).changes(1) == [("put", prefix, b"later")]
-    sent = [each for each in cluster.plan.requests if each.header("Last-Event-ID")][-1]
-    assert f"{sent.header('Multiraft-History')}:{sent.header('Last-Event-ID')}" == position

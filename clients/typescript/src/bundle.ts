@@ -67,7 +67,7 @@ export class Bundler {
     this.#passesBundles = false;
   }
 
-  /** An older node or a proxy may be unable to pass bundles, so the retries are sent alone. */
+  /** A proxy may be unable to pass bundles, so the retries are sent alone. */
   noteFailure() {
     const now = performance.now();
     if (now < this.#pausedUntil) return;

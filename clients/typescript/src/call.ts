@@ -314,9 +314,9 @@ export class Call {
       const isInDoubt = damage!.isInDoubt;
       return { action: "retry", isInDoubt, needsLane: false, needsNewConnection: true };
     }
-    const { isWrite = false, isOptional = false } = this.request;
+    const { isWrite = false } = this.request;
     const { code } = problem;
-    return policy.onRefusal({ status, code, outcome, isWrite, isOptional, hasNewCredentials });
+    return policy.onRefusal({ status, code, outcome, isWrite, hasNewCredentials });
   }
 
   #noteWinner({ address, startedAt }: Attempt, now: number) {

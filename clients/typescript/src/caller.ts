@@ -3,6 +3,7 @@ import { Admission } from "./admission";
 import { Call } from "./call";
 import { Cluster } from "./cluster";
 import { InvalidRequest, OutcomeUnknown, type Problem, toError, unavailable } from "./errors";
+import { tooOldIfUnknown } from "./problems";
 import type { Limits, Reply, Request } from "./request";
 import type { Settings } from "./settings";
 import { onAbort } from "./waiting";
@@ -15,9 +16,6 @@ export class Caller {
   readonly cluster: Cluster;
   readonly admission = new Admission();
   readonly timeoutMs: number;
-  /** The era of the last successful refresh of a transaction, which needs cluster version 6. */
-  refreshedEra?: number;
-  nextVersionCheckAt = -Infinity;
   readonly #calls = new Set<Call>();
   #awaitedCalls = 0;
   readonly #lifetime = new AbortController();
@@ -75,7 +73,7 @@ export class Caller {
       call.start();
     });
     // The error is created here, so that its stack trace leads to the application.
-    if (problem) throw toError(problem);
+    if (problem) throw toError(tooOldIfUnknown(problem));
     return reply!;
   }
 }

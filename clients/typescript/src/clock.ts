@@ -9,7 +9,7 @@ export class Clock {
   #checkedAt = -Infinity;
   #wallOffsetMs = 0;
 
-  /** Returns milliseconds since 1970, or undefined below cluster version 4. */
+  /** Returns milliseconds since 1970, or undefined until a node has told the time. */
   timeAt(now: number): number | undefined {
     return this.#offsetMs && Math.floor(this.#offsetMs + now);
   }

@@ -27,7 +27,7 @@ const LOOKUP_RETRY_MS = 1000;
 /** How long a probe or a survey may go on connecting after the last call has ended. */
 const IDLE_MS = 50;
 
-const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host"];
+const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host", "upgrade_needed"];
 
 /** The calls of a client, as far as the cluster knows them. */
 export interface Calls {
@@ -38,7 +38,7 @@ export interface Calls {
 }
 
 const isFresh = (address: Address, now: number) => address.isUp && now - address.heardAt < FRESH_MS;
-const isGiven = ({ endpoint }: Address) => !endpoint.clusterId;
+const isGiven = ({ endpoint }: Address) => !endpoint.isLearned;
 
 /** Prefers the addresses that the application has given. */
 function pickRandom(addresses: Address[]): Address | undefined {
@@ -229,7 +229,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     const { address } = reply;
     const { identity } = this;
     const found = reply.headers["multiraft-cluster"];
-    const expected = identity.id ?? address.endpoint.clusterId;
+    const expected = identity.id;
     if (found && expected && found !== expected) {
       if (!identity.follow(found, this.#directory.given)) {
         address.pool.closeIdle();

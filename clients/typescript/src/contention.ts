@@ -1,7 +1,7 @@
 // What a transaction does between a conflict and its next run. clients/README.md has the rule.
 import type { Bounds } from "./bounds";
 import { Cover, Footprint, type Selector } from "./footprint";
-import { canRefresh, refresh, Refreshed, Reservation } from "./refresh";
+import { refresh, Refreshed, Reservation } from "./refresh";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
 
@@ -46,11 +46,12 @@ export class Contention {
 
   /** Prepares the next run, and returns whether it can start without a pause. */
   async afterConflict(run: LostRun, limits: Limits): Promise<boolean> {
+    if (this.routes.group !== undefined) return false; // Only the sharded keyspace has refreshes.
     this.#conflicts++;
     if (this.refreshed.isReserved) this.#reservedConflicts++;
     this.refreshed = new Refreshed();
     await this.release();
-    const shouldReserve = this.#conflicts >= RESERVE_FROM_CONFLICT && canRefresh(this.routes);
+    const shouldReserve = this.#conflicts >= RESERVE_FROM_CONFLICT;
     const selectors = this.#select(run, shouldReserve);
     if (selectors.length === 0) return false;
     if (shouldReserve) this.reservation = new Reservation(selectors);

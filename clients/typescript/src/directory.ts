@@ -58,20 +58,17 @@ export class Directory {
 
   async #discover(address: Address) {
     this.#discoverAt = performance.now() + DISCOVERY_MS;
-    const info = await this.#get(address, "/v1/cluster");
-    // The user lacks the role monitor, and each refusal adds a line to the audit log.
-    if (info?.status === 403) this.#discoverAt += FORBIDDEN_MS;
-    const id = (info?.json as { id?: unknown } | undefined)?.id;
-    if (typeof id !== "string") return;
     const list = await this.#get(address, "/v1/nodes");
+    // The user lacks the role monitor, and each refusal adds a line to the audit log.
+    if (list?.status === 403) this.#discoverAt += FORBIDDEN_MS;
     const nodes = (list?.json as { nodes?: unknown } | undefined)?.nodes;
     if (!Array.isArray(nodes)) return;
     this.#discoverAt = performance.now() + REFRESH_MS;
-    this.#learn(nodes as ({ api_address?: string } | null)[], id, address.endpoint);
+    this.#learn(nodes as ({ api_address?: string } | null)[], address.endpoint);
     this.onChange();
   }
 
-  #learn(nodes: ({ api_address?: string } | null)[], clusterId: string, source: Endpoint) {
+  #learn(nodes: ({ api_address?: string } | null)[], source: Endpoint) {
     const targets = new Map<string, HostAndPort>();
     for (const node of nodes) {
       const target = parseEndpoint(String(node?.api_address));
@@ -80,9 +77,9 @@ export class Directory {
       targets.set(nameOf(target), target);
     }
     for (const { name } of this.given) targets.delete(name);
-    const kept = this.learned.filter((e) => e.clusterId === clusterId && targets.delete(e.name));
+    const kept = this.learned.filter((e) => targets.delete(e.name));
     const added = [...targets.values()].slice(0, LEARNED_ENDPOINTS_MAX - kept.length);
-    this.#setLearned([...kept, ...added.map((t) => new Endpoint(t, this.sockets, clusterId))]);
+    this.#setLearned([...kept, ...added.map((t) => new Endpoint(t, this.sockets, true))]);
   }
 
   #setLearned(endpoints: Endpoint[]) {

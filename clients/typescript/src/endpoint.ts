@@ -30,11 +30,10 @@ export class Endpoint {
   lookedUpAt = -Infinity;
   isLookingUp = false;
 
-  /** `clusterId` is that of the cluster that has named this endpoint, unless the user gave it. */
   constructor(
     readonly target: HostAndPort,
     private readonly sockets: Set<Socket>,
-    readonly clusterId?: string,
+    readonly isLearned = false,
   ) {
     this.name = nameOf(target);
     if (isIP(target.host)) this.#setAddresses([target.host]);

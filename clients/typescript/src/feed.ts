@@ -3,14 +3,14 @@ import { type CallOptions, checkOptions, checkPosition } from "./arguments";
 import type { SpanOptions } from "./bounds";
 import {
   Compacted, FeedTakenOver, invalid, InvalidRequest, type MultiraftError, SnapshotExpired,
-  Unavailable,
+  toError, Unavailable,
 } from "./errors";
 import type { Held } from "./held";
 import { type AnyFeedEvent, decode, type FeedEvent, type FeedStatus, WatchEvent } from "./item";
 import { EventIterator } from "./iterator";
+import { TOO_OLD } from "./problems";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
-import { toSpan } from "./scan";
 import { Snapshot } from "./snapshot";
 import { type Batches, ChangeStream, persist, replacedError } from "./stream";
 import { onAbort, sleep } from "./waiting";
@@ -45,13 +45,13 @@ export interface StatusFeedOptions extends Partial<CompactFeedOptions> {
   status: boolean;
 }
 
-/** A program that sets none of these may have been written for 0.4.0. */
+/** With any of these, the node sends the first copy. */
 const MODES = ["compact", "status", "exclusive", "takeOver", "peek"] as const;
 
 type Options = Partial<StatusFeedOptions>;
 type Events = AsyncIterable<AnyFeedEvent>;
 
-/** Only a cluster of version 6 or later reports `compact`. */
+/** `compact` is missing if the cluster is too old. */
 type Description = { compact?: boolean } & Partial<
   Record<"state" | "lost_detail" | keyof SpanOptions | `${keyof SpanOptions}_base64`, string>
 >;
@@ -145,20 +145,17 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   async #open(held: Held, position?: string): Promise<Events> {
     const [routes, limits, options] = [this.#routes, this.#limits, this.#options];
     const request = routes.request("GET", this.#route, "", "json");
-    const description = (await routes.callNewRoute(request, undefined, limits)).json as Description;
+    const description = (await routes.callJson(request, undefined, limits)).json as Description;
     limits.era = routes.caller.era;
     await this.#prepare(description, position);
-    const span = spanIn(description);
-    const { prefix, start, end } = toSpan("a feed", span);
     const checkpoint = `${this.#intervalMs}ms`;
-    const query = `${prefix}${start}${end}&checkpoint=${checkpoint}`;
     const fields = { session: this.#session, checkpoint, idle: !!options.status };
-    const reading = "compact" in description ? { route: `${this.#route}/read`, fields } : undefined;
-    const stream = new ChangeStream(routes, query, limits, true, reading);
-    // The node's own first copy is unsorted and has deletions, which 0.4.0 did not deliver.
-    if (position || (reading && MODES.some((mode) => options[mode]))) {
+    const stream = new ChangeStream(routes, "", limits, { route: `${this.#route}/read`, fields });
+    // The node's own first copy is unsorted and has deletions, so a program has to ask for it.
+    if (position || MODES.some((mode) => options[mode])) {
       return this.#follow(await stream.open(position), position);
     }
+    const span = spanIn(description);
     const snapshot = await Snapshot.take(routes, held, { ...span, signal: this.ended }, limits.era);
     this.#snapshot = snapshot;
     onAbort([this.ended], () => void snapshot.close());
@@ -169,19 +166,16 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   async #prepare(feed: Description, position?: string) {
     const [routes, limits] = [this.#routes, this.#limits];
     const { compact, exclusive, takeOver = false, peek } = this.#options;
+    if (feed.compact === undefined) throw toError(TOO_OLD);
     if (feed.compact && !compact) throw unexpectedlyCompact();
-    if (exclusive && !("compact" in feed)) {
-      const detail = "an exclusive feed needs cluster version 6; upgrade all nodes";
-      throw new Unavailable("upgrade_needed", detail);
-    }
-    if ("compact" in feed && (compact || exclusive || takeOver) && !peek) {
+    if ((compact || exclusive || takeOver) && !peek) {
       // The instance lets the cluster recognize a late attempt, which must not fence us.
       const body = { instance: randomBytes(8).toString("hex"), take_over: takeOver, position };
       const request = routes.request("POST", `${this.#route}/open`, "", "json");
-      const { json } = await routes.callNewRoute(request, body, limits);
+      const { json } = await routes.callJson(request, body, limits);
       this.#session = (json as { session: string }).session;
     } else if (!position && !peek) {
-      await routes.callNewRoute(routes.request("POST", `${this.#route}/restart`, ""), {}, limits);
+      await routes.callJson(routes.request("POST", `${this.#route}/restart`, ""), {}, limits);
     } else if (feed.state === "lost") {
       const reason = feed.lost_detail?.replace(/\.$/, "") ?? "the feed has lost changes";
       throw new Compacted("compacted", `${reason}; ${START_OVER}`);
@@ -238,7 +232,7 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
     const body = { position, session: this.#session };
     const deadline = performance.now() + ACK_MS;
     try {
-      await routes.callNewRoute(request, body, { ...limits, era, deadline });
+      await routes.callJson(request, body, { ...limits, era, deadline });
     } catch (error) {
       throw error instanceof Unavailable && era !== routes.caller.era ? replacedError() : error;
     }

@@ -20,7 +20,7 @@ export class Identity {
   readonly #reports = new WeakMap<Address, Reports>();
   #confirmedAt = -Infinity;
 
-  /** `id` stays undefined for as long as no node reports one, as in release 0.3.0. */
+  /** `id` stays undefined for as long as the nodes have no cluster yet. */
   constructor(public id?: string) {
     this.isNamed = id !== undefined;
   }

@@ -49,7 +49,6 @@ export interface Refusal {
   code: string;
   outcome?: string;
   isWrite: boolean;
-  isOptional: boolean;
   hasNewCredentials: boolean;
 }
 
@@ -66,8 +65,7 @@ export function onRefusal(refusal: Refusal): Reaction {
   const isUnknown = outcome ? outcome !== "not_applied" : status >= 500 && status !== 503;
   const plain = { isInDoubt: isWrite && isUnknown, needsLane: false, needsNewConnection: false };
   if (status === 401 && refusal.hasNewCredentials) return { ...plain, action: "retry" };
-  const isPermanent =
-    PERMANENT_CODES.includes(code) || (refusal.isOptional && code === "upgrade_needed");
+  const isPermanent = PERMANENT_CODES.includes(code);
   if (errorKind(status, code) === Unavailable && !isPermanent) {
     const needsLane = status === 503 || status === 504;
     return { ...plain, action: "retry", needsLane, needsNewConnection: status !== 429 };

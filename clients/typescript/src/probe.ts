@@ -1,13 +1,11 @@
 import type { Address } from "./address";
 import { Attempt, makeRoom, type Sender } from "./attempt";
-import { unavailable } from "./errors";
 import { DOWN_AFTER_MS, PROBE_OPEN_MS, PROBES_PER_ADDRESS } from "./policy";
-import { noResponse, wrongCluster } from "./problems";
-import { getJson, type Reply, type Request } from "./request";
+import { noResponse, TOO_OLD } from "./problems";
+import type { Reply, Request } from "./request";
 
 const LIVEZ: Request =
   { method: "GET", path: "/livez", headers: {}, isAnonymous: true, isProbe: true };
-const CONFIRMATION: Request = { ...getJson("/v1/cluster"), isProbe: true };
 
 // A probe counts ticks instead of reading the clock, so that a blocked event loop does not look
 // like a silent address.
@@ -75,45 +73,28 @@ export class Probe {
     else if (!owner.isSearching()) this.end();
   }
 
-  #send(request: Request, onEnd: (reply: Reply, attempt: Attempt) => void) {
-    makeRoom(this.#open, PROBES_PER_ADDRESS)?.close();
-    const route = { address: this.address, needsNewConnection: request === LIVEZ };
-    const now = performance.now();
-    const deadline = now + PROBE_OPEN_MS;
-    this.#open.push(new Attempt(this.sender, route, request, now, deadline, onEnd));
-  }
-
   #sendLivez() {
-    this.#send(LIVEZ, (reply, attempt) => {
-      const { address } = this;
-      if (reply.problem) {
-        const isOutdated = this.sender.credentials.haveChanged(attempt.secrets, reply.problem);
-        return this.end(isOutdated ? undefined : reply);
-      }
-      address.noteRoundTrip(reply.endedAt - attempt.startedAt);
-      address.replacesIds = (reply.headers["x-request-id"] ?? attempt.id) !== attempt.id;
-      if (address.pool.hasIdle) attempt.connection?.socket.destroy();
-      const { identity } = this.sender;
-      const mustConfirm = address.endpoint.clusterId !== undefined || identity.isNamed;
-      if (mustConfirm && !reply.headers["multiraft-cluster"]) this.#confirm(reply);
-      else this.end(reply);
-    });
+    makeRoom(this.#open, PROBES_PER_ADDRESS)?.close();
+    const route = { address: this.address, needsNewConnection: true };
+    const now = performance.now();
+    const onEnd = (reply: Reply, attempt: Attempt) => this.#onReply(reply, attempt);
+    this.#open.push(new Attempt(this.sender, route, LIVEZ, now, now + PROBE_OPEN_MS, onEnd));
   }
 
-  /** Asks a node of 0.3.0 for its cluster, because it does not name it in a header. */
-  #confirm(livez: Reply) {
+  #onReply(reply: Reply, attempt: Attempt) {
     const { address } = this;
-    const learnedIn = address.endpoint.clusterId;
-    const expected = this.sender.identity.id ?? learnedIn!;
-    this.#send(CONFIRMATION, (reply) => {
-      const found = (reply.json as { id?: string } | undefined)?.id;
-      // A user without the role monitor cannot ask, and has to trust the given addresses.
-      const isTrusted = !learnedIn && (reply.status === 401 || reply.status === 403);
-      if (found === expected || isTrusted) return this.end(livez);
-      const detail = `${address.name} has not confirmed its cluster; check that node`;
-      const problem =
-        found ? wrongCluster(address, found, expected) : unavailable("unreachable", detail);
-      this.end({ ...reply, problem });
-    });
+    const { headers, problem } = reply;
+    if (problem) {
+      const isOutdated = this.sender.credentials.haveChanged(attempt.secrets, problem);
+      return this.end(isOutdated ? undefined : reply);
+    }
+    if (address.pool.hasIdle) attempt.connection?.socket.destroy();
+    // Such an old node would ignore the headers of a request.
+    if (!headers["multiraft-cluster"] && !headers["multiraft-bundles"]) {
+      return this.end({ ...reply, problem: TOO_OLD });
+    }
+    address.noteRoundTrip(reply.endedAt - attempt.startedAt);
+    address.replacesIds = (headers["x-request-id"] ?? attempt.id) !== attempt.id;
+    this.end(reply);
   }
 }

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
-import { type Problem, unavailable } from "./errors";
+import { OutcomeUnknown, type Problem, unavailable } from "./errors";
 import { EncodedResponse, type ResponseHead, type ResponseHeaders } from "./http";
 import { type Cause, errorKind } from "./policy";
 import type { Reply, Request } from "./request";
@@ -58,6 +58,21 @@ export function wrongResponse({ name }: Address): Problem {
 export function wrongCluster({ name }: Address, found: string, expected: string): Problem {
   const detail = `${name} belongs to cluster ${found}, not to cluster ${expected}`;
   return unavailable("wrong_cluster", `${detail}; check the endpoints`);
+}
+
+export const TOO_OLD = unavailable(
+  "upgrade_needed",
+  "the cluster is older than release 0.5.0 (cluster version 6); upgrade the cluster, or use the " +
+    "library of its release",
+);
+
+/** Every supported node knows all routes and fields that the client sends. */
+export function tooOldIfUnknown(problem: Problem): Problem {
+  const { code, detail, kind, requestId } = problem;
+  const isUnknown = code === "no_such_path" || code === "method_not_allowed" ||
+    (code === "bad_request" && detail.includes("unknown field"));
+  // An earlier attempt of a write may have reached another node.
+  return isUnknown && kind !== OutcomeUnknown ? { ...TOO_OLD, requestId } : problem;
 }
 
 /** Takes a result of `networkProblem`. */

@@ -7,7 +7,6 @@ import { Item, type JsonItem, toItem } from "./item";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
 
-const VERSION_CHECK_INTERVAL_MS = 5000;
 const RELEASE_MS = 250;
 
 interface Response {
@@ -24,7 +23,11 @@ export class Reservation {
   async release(routes: Routes, era: number) {
     const body = { id: this.id, keys: this.selectors.map(toFields) };
     const limits = { era, deadline: performance.now() + RELEASE_MS, reservation: this.id };
-    await send(routes, "txn/release", body, limits);
+    try {
+      await routes.callJson(routes.request("POST", "txn/release", ""), body, limits);
+    } catch (error) {
+      if (!(error instanceof MultiraftError)) throw error; // Otherwise the reservation expires.
+    }
   }
 }
 
@@ -63,44 +66,26 @@ export class Refreshed {
   }
 }
 
-/** Whether the cluster is known to have version 6, which a successful refresh proves. */
-export const canRefresh = ({ group, caller }: Routes) =>
-  group === undefined && caller.refreshedEra === caller.era;
-
-/** Returns undefined if it has failed, or if the cluster was recently found to be too old. */
+/** Returns undefined if it has failed, unless the cluster needs an upgrade. */
 export async function refresh(
   routes: Routes,
   selectors: Selector[],
   limits: Limits,
-  consistent = false,
+  consistent: boolean,
   reserve?: object,
 ): Promise<Refreshed | undefined> {
-  const { caller } = routes;
-  if (!canRefresh(routes)) {
-    const now = performance.now();
-    if (routes.group !== undefined || now < caller.nextVersionCheckAt) return undefined;
-    caller.nextVersionCheckAt = now + VERSION_CHECK_INTERVAL_MS;
-  }
   const body = { keys: selectors.map(toFields), consistent, reserve };
-  const response = await send(routes, "txn/refresh", body, limits, "json") as Response | undefined;
-  if (!response) return undefined;
-  caller.refreshedEra = limits.era;
-  caller.nextVersionCheckAt = -Infinity;
+  const request = routes.request("POST", "txn/refresh", "", "json");
+  let response: Response;
+  try {
+    response = (await routes.callJson(request, body, limits)).json as Response;
+  } catch (error) {
+    if (error instanceof MultiraftError && error.code !== "upgrade_needed") return undefined;
+    throw error;
+  }
   const refreshed = new Refreshed(!!response.results && response.consistent, response.reserved);
   const nowMs = routes.clusterTimeMs;
   response.results?.forEach(({ items }, i) =>
     refreshed.add(selectors[i]!, items.map((item) => toItem(item, nowMs))));
   return refreshed;
-}
-
-/** These requests serve only progress, so a transaction continues if one fails. */
-async function send(routes: Routes, route: string, body: object, limits: Limits, expects?: "json") {
-  const request = routes.request("POST", route, "", expects);
-  request.isOptional = true;
-  try {
-    return (await routes.callNewRoute(request, body, limits)).json;
-  } catch (error) {
-    if (error instanceof MultiraftError) return undefined;
-    throw error;
-  }
 }

@@ -26,8 +26,6 @@ export interface Request {
   isNew?: boolean;
   /** A healthy node may need any time for it. */
   isLongWork?: boolean;
-  /** It is not retried if the cluster is too old for it. */
-  isOptional?: boolean;
   /** It concerns single keys and has a small response, so it may travel in a bundle. */
   mayBeBundled?: boolean;
   /** The token is not sent. */

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { validTtl } from "./arguments";
 import { keyOf, type Name } from "./bounds";
 import type { Caller } from "./caller";
-import { invalid, InvalidRequest, OutcomeUnknown, Unavailable } from "./errors";
+import { invalid, OutcomeUnknown, Unavailable } from "./errors";
 import { Item, type JsonItem, toItem } from "./item";
 import {
   hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
@@ -15,8 +15,6 @@ export const LINEARIZABLE = "&consistency=linearizable";
 
 /** After these, a further retry by the same client would end in the same way. */
 const HOPELESS = ["idempotency_key_expired", "response_expired", "other_cluster"];
-
-const UNKNOWN_ROUTE = ["no_such_path", "method_not_allowed"];
 
 export interface Outcome {
   succeeded: boolean;
@@ -67,19 +65,13 @@ export class Routes {
     throw invalid(`${subject} needs the sharded keyspace, not an explicit group`);
   }
 
-  /** Calls a route that older nodes lack. The request must be safe to repeat. */
-  async callNewRoute(request: Request, body: object | undefined, limits: Limits): Promise<Reply> {
+  /** Sends the body, if there is one, as JSON. The request must be safe to repeat. */
+  callJson(request: Request, body: object | undefined, limits: Limits): Promise<Reply> {
     if (body) {
       request.headers["Content-Type"] = "application/json";
       request.body = Buffer.from(JSON.stringify(body));
     }
-    try {
-      return await this.caller.call(request, limits);
-    } catch (error) {
-      if (!(error instanceof InvalidRequest && UNKNOWN_ROUTE.includes(error.code))) throw error;
-      const detail = "snapshots and feeds need cluster version 5; upgrade all nodes";
-      throw new Unavailable("upgrade_needed", detail, error.requestId);
-    }
+    return this.caller.call(request, limits);
   }
 
   async get(key: Buffer, query: string, limits: Limits): Promise<Item | null> {
@@ -112,17 +104,10 @@ export class Routes {
     if (items > ITEMS_MAX) throw tooManyItems();
     if (items === 0) return { succeeded: true, results: [] };
     const body = Buffer.from(JSON.stringify(transaction));
-    try {
-      const reply = hasWrites(transaction)
-        ? await this.write({ call, body }, limits)
-        : await this.caller.call(this.#txnRequest(body, limits), limits);
-      return this.resultOf(transaction, reply);
-    } catch (error) {
-      if (!(error instanceof InvalidRequest && error.detail.includes("unknown field"))) throw error;
-      const detail = "scans and counts in transactions, and keepTtl, need cluster version 5; " +
-        `upgrade all nodes (${error.detail})`;
-      throw new Unavailable("upgrade_needed", detail, error.requestId);
-    }
+    const reply = hasWrites(transaction)
+      ? await this.write({ call, body }, limits)
+      : await this.caller.call(this.#txnRequest(body, limits), limits);
+    return this.resultOf(transaction, reply);
   }
 
   resultOf(transaction: TxnBody, reply: Reply): TxnResult {
@@ -178,8 +163,8 @@ export class Routes {
     const [time, id] = [cluster.clock.timeAt(performance.now()), cluster.identity.id];
     if (time && id) return { key: randomUUID(), time: String(time), cluster: id };
     const detail = "a retry hook needs the id and the time of the cluster, so nothing was sent; " +
-      "upgrade all nodes to 0.4.0 or later, or wait until they have started";
-    throw new Unavailable("upgrade_needed", detail);
+      "wait until the nodes have started";
+    throw new Unavailable("unavailable", detail);
   }
 
   #plainRequest({ call, key, ttl, condition, body }: Write): Request {

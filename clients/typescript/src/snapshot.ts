@@ -71,7 +71,7 @@ export class Snapshot {
     }
     const request = routes.request("POST", "snapshots", "", "json");
     request.isLongWork = true;
-    const { json } = await routes.callNewRoute(request, body, { signal, era });
+    const { json } = await routes.callJson(request, body, { signal, era });
     const { id, position, time } = json as Created;
     const snapshot = new Snapshot(routes, held, bounds, id);
     Object.assign(snapshot, { position, time: new Date(time) });
@@ -97,7 +97,7 @@ export class Snapshot {
       throw invalid("the id of a snapshot must be the unchanged string of its id");
     }
     const request = routes.request(renewal ? "PATCH" : "GET", `snapshots/${id}`, "");
-    await routes.callNewRoute(request, renewal, { signal });
+    await routes.callJson(request, renewal, { signal });
     return new Snapshot(routes, held, toBounds({}), id);
   }
 
@@ -212,7 +212,7 @@ export class Snapshot {
 
   #send(method: string, body: object | undefined, limits: Limits) {
     const request = this.#routes.request(method, `snapshots/${this.#id}`, "");
-    return this.#routes.callNewRoute(request, body, { ...limits, era: this.#era });
+    return this.#routes.callJson(request, body, { ...limits, era: this.#era });
   }
 }
 

@@ -12,10 +12,8 @@ const SILENCE_MS = 12_000;
 const HEARTBEAT_SILENCE_MS = 2500;
 /** While a member is down, a node needs over five seconds to find that a position is gone. */
 const RESUME_MS_MIN = 15_000;
-/** A watch uses headers for as long as a node accepts them, because 0.3.0 has no other way. */
-const WATCH_HEADER_BYTES_MAX = 14 << 10;
-/** Proxies limit the size of headers. */
-const FEED_HEADER_BYTES_MAX = 4 << 10;
+/** A watch sends a longer position in the body of a POST. */
+const HEADER_BYTES_MAX = 14 << 10;
 
 export interface Batch {
   /** Covers exactly the changes of this batch and the earlier ones. */
@@ -26,7 +24,7 @@ export interface Batch {
 /** Each connection begins with a batch, which may be empty, and null marks its end. */
 export type Batches = AsyncIterable<Batch | null>;
 
-/** The route that streams a feed from cluster version 6 on, and its body without the position. */
+/** The route that streams a feed, and its body without the position. */
 export interface FeedReading {
   route: string;
   fields: object;
@@ -42,7 +40,6 @@ export class ChangeStream {
     private readonly routes: Routes,
     private readonly query: string,
     limits: Limits,
-    private readonly isFeed = false,
     private readonly reading?: FeedReading,
   ) {
     this.limits = { ...limits };
@@ -88,26 +85,23 @@ export class ChangeStream {
       : routes.request("GET", "watch", this.query, "stream");
     request.headers["Multiraft-Heartbeat"] = "true";
     const limits = { ...this.limits, deadline, timeoutMsMin: position ? RESUME_MS_MIN : 0 };
-    if (reading) return routes.callNewRoute(request, { ...reading.fields, position }, limits);
+    if (reading) return routes.callJson(request, { ...reading.fields, position }, limits);
     if (!position) return routes.caller.call(request, limits);
-    if (position.length > (this.isFeed ? FEED_HEADER_BYTES_MAX : WATCH_HEADER_BYTES_MAX)) {
-      return routes.callNewRoute({ ...request, method: "POST" }, { position }, limits);
+    if (position.length > HEADER_BYTES_MAX) {
+      return routes.callJson({ ...request, method: "POST" }, { position }, limits);
     }
-    const { history, id } = this.isFeed ? { id: position } : split(position);
-    request.headers["Last-Event-ID"] = id;
-    if (history) request.headers["Multiraft-History"] = history;
+    request.headers["Last-Event-ID"] = position;
     return routes.caller.call(request, limits);
   }
 
   /** Reads one connection to its end. The deadline is for its first data. */
   async *#read(connection: Reply, from?: string, deadline = Infinity): AsyncGenerator<Batch, void> {
     const { signal, isBackground } = this.limits;
-    // A node of 0.3.0 names no timeline, but it continues that of the position that it was given.
-    const history = connection.headers["multiraft-history"] ?? split(from ?? "").history;
+    const history = connection.headers["multiraft-history"];
     const hasHeartbeats = connection.headers["multiraft-heartbeat"] === "true";
     const silenceMs = hasHeartbeats ? HEARTBEAT_SILENCE_MS : SILENCE_MS;
     const stream = connection.stream!.setEncoding("utf8");
-    const parser = new EventParser(this.isFeed ? this.routes : undefined);
+    const parser = new EventParser(this.reading ? this.routes : undefined);
     const unsubscribe = onAbort([signal], () => stream.destroy());
     // The socket does not keep the process alive, but this timer does while an event is awaited.
     let timer: NodeJS.Timeout | undefined;
@@ -127,7 +121,7 @@ export class ChangeStream {
         timer = undefined;
         const events = parser.feed(text as string);
         const id = parser.position;
-        if (id) yield { position: this.isFeed ? id : join(history, id), events };
+        if (id) yield { position: join(history, id), events };
         expectData(silenceMs);
       }
     } catch (error) {
@@ -141,13 +135,6 @@ export class ChangeStream {
 
 function join(history: string | undefined, id: string): string {
   return history && !id.includes(":") ? `${history}:${id}` : id;
-}
-
-/** Keeps a text with an empty part whole, because a node would ignore an empty header. */
-function split(position: string): { history?: string; id: string } {
-  const colon = position.indexOf(":");
-  if (colon < 1 || colon === position.length - 1) return { id: position };
-  return { history: position.slice(0, colon), id: position.slice(colon + 1) };
 }
 
 export function replacedError(): Compacted {

@@ -13,14 +13,13 @@ import {
 } from "./operations";
 import { combined, isRelative, itemAfter } from "./own_writes";
 import { readOf, ReadSet } from "./read_set";
-import { canRefresh, refresh, type Refreshed } from "./refresh";
+import type { Refreshed } from "./refresh";
 import type { Limits } from "./request";
 import { LINEARIZABLE, type Routes } from "./routes";
 import { Pages, type ScanOptions, spanOf } from "./scan";
 import { backoffMs, sleep } from "./waiting";
 
 const MARGIN_MS_MAX = 2000;
-const VERSION_CHECK_MS_MAX = 1000;
 const CONFLICT = unavailable(
   "conflict",
   "other writes kept changing the keys of the transaction; try it again later. Inside the " +
@@ -290,7 +289,7 @@ export class Transaction {
     if (this.#writes.size + held.length === 0 && this.#hasReadOneState) return true;
     const unchanged = this.#reads.comparisons();
     if (!unchanged) return false;
-    const body = { compare: [...unchanged, ...held], then: await this.#operations() };
+    const body = { compare: [...unchanged, ...held], then: this.#operations() };
     if ((await this.#timedRoutes().txn("transact", body, this.limits)).succeeded) return true;
     const names = held.map(({ key_base64 }) => nameOf(Buffer.from(key_base64, "base64")));
     const holders = await this.routes.getMany(names, this.limits);
@@ -306,18 +305,11 @@ export class Transaction {
     return this.#requests.length === 1 && this.#reads.scans.length === 0;
   }
 
-  /** An add to a key that was not read needs no sum, provided that the cluster can leave it out. */
-  async #operations(): Promise<Operation[]> {
+  /** An add to a key that was not read needs no sum. Only the sharded keyspace gains by that. */
+  #operations(): Operation[] {
     const writes = [...this.#writes];
-    const isBlind = ([name, { add }]: [Name, Operation]) => add && !this.#readKeys.has(name);
-    const [name] = writes.find(isBlind) ?? [];
-    if (name && !canRefresh(this.routes)) {
-      const now = performance.now();
-      const deadline = now + Math.min((this.limits.deadline - now) / 4, VERSION_CHECK_MS_MAX);
-      const selector = { ...boundsOf(name), use: Use.read, isKey: true };
-      await refresh(this.routes, [selector], { ...this.limits, deadline });
-    }
-    if (!canRefresh(this.routes)) return [...this.#writes.values()];
+    const isBlind = ([name, { add }]: [Name, Operation]) =>
+      add && !this.#readKeys.has(name) && this.routes.group === undefined;
     return writes.map((each) => isBlind(each) ? { add: { ...each[1].add!, sum: false } } : each[1]);
   }
 

@@ -11,7 +11,7 @@ import { Exchange } from "../dist/exchange.js";
 import { Pool } from "../dist/pool.js";
 import { connect, eventually, refuse, startNode } from "./mock_node.mjs";
 
-const HEAD = "HTTP/1.1 200 OK\r\nMultiraft-Served-By: 1\r\n";
+const HEAD = "HTTP/1.1 200 OK\r\nMultiraft-Served-By: 1\r\nMultiraft-Cluster: ours\r\n";
 
 /** Does what global-agent does. */
 function replaceAgents(t) {

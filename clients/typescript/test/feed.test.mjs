@@ -7,13 +7,15 @@ import {
 } from "./history_node.mjs";
 import { connect, eventually } from "./mock_node.mjs";
 
+const FEED = "GET /v1/feeds/shop";
+const [OPEN, READ] = ["POST /v1/feeds/shop/open", "POST /v1/feeds/shop/read"];
 const [ACK, RELEASE] = ["POST /v1/feeds/shop/ack", "DELETE /v1/snapshots/s1"];
 
 test("a feed lists a snapshot page by page, and continues at its position", async (t) => {
   const expiring = put("p/c", { expires_at: new Date(Date.now() + 3_600_000).toISOString() });
   const node = await startHistoryNode(t, {
     "GET /v1/kv": inTurn(listing, refusal(503, "no_space"), listing),
-    "GET /v1/watch": inTurn(refusal(503, "no_space"), (r) => r.write(expiring + checkpoint("h:1"))),
+    [READ]: inTurn(refusal(503, "no_space"), (r) => r.write(expiring + checkpoint("h:1"))),
   });
   const feed = connect(t, node).feed("shop", { position: null, checkpoint: 0.25 });
   assert.deepEqual(await take(feed, 1), ["put p/a"]);
@@ -24,9 +26,7 @@ test("a feed lists a snapshot page by page, and continues at its position", asyn
   assert.ok(Math.abs((await feed.poll(60)).ttl - 3600) < 100);
   const expected = { type: "checkpoint", position: "h:1", time: new Date(TIME) };
   assert.deepEqual(await feed.poll(60), expected);
-  const { query, headers } = node.calls("GET /v1/watch")[1];
-  assert.equal(String(query), "prefix_base64=cC8&checkpoint=250ms");
-  assert.equal(headers["last-event-id"], "h:0");
+  assert.deepEqual(node.calls(READ)[1].body, { checkpoint: "250ms", idle: false, position: "h:0" });
 });
 
 test("a stream that breaks at any byte delivers each change once", async (t) => {
@@ -36,9 +36,9 @@ test("a stream that breaks at any byte delivers each change once", async (t) => 
   const { length } = parts.join("");
   const node = await startHistoryNode(t, {
     // The interval tells the node where to break the first connection.
-    "GET /v1/watch"(response, { query, headers }) {
-      const cut = parseInt(query.get("checkpoint")) - 1000;
-      const rest = parts.slice(Number(headers["last-event-id"].slice(2))).join("");
+    [READ](response, { body }) {
+      const cut = parseInt(body.checkpoint) - 1000;
+      const rest = parts.slice(Number(body.position.slice(2))).join("");
       if (broken.has(cut)) return response.write(rest);
       broken.add(cut);
       response.flushHeaders();
@@ -55,17 +55,18 @@ test("a stream that breaks at any byte delivers each change once", async (t) => 
   assert.equal(broken.size, length);
 });
 
-test("a long position goes into the body, and a binary span is kept", async (t) => {
-  const [first, second] = [`h:${"1".repeat(4095)}`, `h:${"2".repeat((4 << 20) - 2)}`];
+test("a feed keeps a binary span and the longest position", async (t) => {
+  const long = `h:${"2".repeat((4 << 20) - 2)}`;
   const node = await startHistoryNode(t, {
-    "GET /v1/feeds/shop": json({ start_base64: "/w==", state: "active" }),
-    "POST /v1/watch": inTurn((r) => r.end(progress(second)), (r) => r.write(checkpoint("h:3"))),
+    [FEED]: json({ start_base64: "/w==", compact: false }),
+    "GET /v1/kv": json({ items: [] }),
+    [READ]: inTurn((r) => r.end(progress(long)), (r) => r.write(checkpoint("h:3"))),
   });
-  const feed = connect(t, node).feed("shop", { position: first });
-  assert.deepEqual(await take(feed, 1), ["checkpoint h:3"]);
-  const calls = node.calls("POST /v1/watch");
-  assert.ok(calls[0].body.position === first && calls.at(-1).body.position === second);
-  assert.equal(String(calls[0].query), "start_base64=_w&checkpoint=5000ms");
+  const feed = connect(t, node).feed("shop");
+  assert.deepEqual(await take(feed, 2), ["checkpoint h:0", "checkpoint h:3"]);
+  assert.ok(node.calls(READ).at(-1).body.position === long);
+  const [{ body }] = node.calls("POST /v1/snapshots");
+  assert.deepEqual([...Buffer.from(body.start_base64, "base64")], [255]);
 });
 
 test("a consumer that does not read holds the node back", async (t) => {
@@ -74,7 +75,7 @@ test("a consumer that does not read holds the node back", async (t) => {
   const flood = (response) => response.write(piece, (error) => {
     if (!error && ++pieces < 200) flood(response);
   });
-  const node = await startHistoryNode(t, { "GET /v1/watch": flood });
+  const node = await startHistoryNode(t, { [READ]: flood });
   const feed = connect(t, node).feed("shop", { position: "h:0" });
   await take(feed, 1);
   for (let i = 0; i < 300; i++) await feed.ack("h:1");
@@ -85,9 +86,9 @@ test("lost changes are Compacted at every read, and the feed does not start over
   const gone = refusal(410, "compacted");
   for (const [position, delivered, routes] of [
     [undefined, ["put p/a"], { "GET /v1/kv": inTurn(listing, refusal(410, "snapshot_expired")) }],
-    ["h:0", [], { "GET /v1/feeds/shop": json({ state: "lost" }) }],
-    ["h:0", [], { "GET /v1/watch": gone }],
-    ["h:0", ["put a"], { "GET /v1/watch": inTurn((r) => r.end(put("a") + progress("h:1")), gone) }],
+    ["h:0", [], { "GET /v1/feeds/shop": json({ state: "lost", compact: false }) }],
+    ["h:0", [], { [READ]: gone }],
+    ["h:0", ["put a"], { [READ]: inTurn((r) => r.end(put("a") + progress("h:1")), gone) }],
   ]) {
     const node = await startHistoryNode(t, routes);
     const feed = connect(t, node).feed("shop", { position });
@@ -128,18 +129,16 @@ test("only the latest ack is retried in an outage, and other errors are reported
   await assert.rejects(feed.ack("h:3"), { code: "closed" });
 });
 
-const FEED = "GET /v1/feeds/shop";
-const [OPEN, READ] = ["POST /v1/feeds/shop/open", "POST /v1/feeds/shop/read"];
 const span = (bounds) =>
   `event: delete_span\ndata: ${JSON.stringify({ ...bounds, etag: "3" })}\n\n`;
 const idle = (id) => `id: ${id}\nevent: idle\ndata: {"time":"1970-01-01T00:00:00Z"}\n\n`;
-const version6 = (compact, read) => ({
+const feedRoutes = (compact, read) => ({
   [FEED]: json({ state: "active", compact }), [OPEN]: json({ session: "7" }), [READ]: read,
 });
 
 test("a compact feed keeps its session, and reports spans and its age", async (t) => {
   const spans = span({ start: "b", end: "d" }) + span({ start_base64: "Yg==", end: "" });
-  const node = await startHistoryNode(t, version6(true, inTurn(
+  const node = await startHistoryNode(t, feedRoutes(true, inTurn(
     (r) => r.end(progress("h:1") + span({ start: "a" }) + progress("h:2")),
     (r) => r.write(spans + idle("h:3")),
   )));
@@ -158,7 +157,7 @@ test("a compact feed keeps its session, and reports spans and its age", async (t
 test("progress follows the changes that it covers, once it is due", async (t) => {
   let stream;
   const read = (response) => (stream = response).write(progress("h:0"));
-  const node = await startHistoryNode(t, version6(false, read));
+  const node = await startHistoryNode(t, feedRoutes(false, read));
   const feed = connect(t, node).feed("shop", { position: "h:0", status: true, checkpoint: 0.1 });
   assert.deepEqual(await take(feed, 1), ["connected"]);
   assert.equal(await feed.poll(0.2), null);
@@ -175,12 +174,12 @@ test("a takeover, and a conversion under an old program, fail every read", async
     [{}, (r) => r.write(span({ start: "", end: "" }) + progress("h:2")), { code: "compact_feed" }],
   ]) {
     const reads = inTurn((r) => r.end(progress("h:1")), read);
-    const node = await startHistoryNode(t, version6(false, reads));
+    const node = await startHistoryNode(t, feedRoutes(false, reads));
     const feed = connect(t, node).feed("shop", { position: "h:0", ...options });
     await assert.rejects(feed.next(), expected);
     await assert.rejects(feed.next(), expected);
   }
-  const routes = { ...version6(true), [OPEN]: refusal(409, "feed_in_use") };
+  const routes = { ...feedRoutes(true), [OPEN]: refusal(409, "feed_in_use") };
   const node = await startHistoryNode(t, routes);
   const { ready } = connect(t, node).feed("shop", { compact: true });
   await assert.rejects(ready, (e) => e instanceof FeedInUse && e instanceof ConditionFailed);
@@ -198,5 +197,4 @@ test("wrong arguments are refused at once", async (t) => {
     assert.throws(() => db.feed("shop", options), InvalidRequest);
   }
   assert.throws(() => db.group(1).feed("shop"), /sharded keyspace/);
-  await assert.rejects(db.feed("other").ready, { code: "upgrade_needed" });
 });

@@ -27,14 +27,14 @@ export function listing(response, { query }) {
 export async function startHistoryNode(t, routes = {}) {
   const calls = [];
   routes = {
-    "GET /v1/feeds/shop": json({ prefix: "p/", start: "p/", end: "p0", state: "active" }),
+    "GET /v1/feeds/shop": json({ prefix: "p/", start: "p/", end: "p0", compact: false }),
     "POST /v1/feeds/shop/restart": noContent,
     "POST /v1/feeds/shop/ack": noContent,
     "POST /v1/snapshots": json({ id: "s1", position: "h:0", time: TIME }),
     "PATCH /v1/snapshots/s1": noContent,
     "DELETE /v1/snapshots/s1": noContent,
     "GET /v1/kv": listing,
-    "GET /v1/watch": (response) => response.write(checkpoint("h:0")),
+    "POST /v1/feeds/shop/read": (response) => response.write(checkpoint("h:0")),
     ...routes,
   };
   async function handle(response, request) {

@@ -1,6 +1,7 @@
 // A response must belong to the client's cluster.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inTurn, json, refusal, startHistoryNode } from "./history_node.mjs";
 import { connect, eventually, lockHandler, refuse, startNode, startNodes } from "./mock_node.mjs";
 
 const responds = (text) => (response) => response.end(text);
@@ -12,26 +13,48 @@ test("the client takes the cluster of most addresses, unless it is named", async
   assert.equal((await connect(t, nodes.slice(0, 2)).get("a")).text, "other");
 });
 
-for (const isOld of [false, true]) {
-  const nodes = isOld ? "nodes of 0.3.0" : "current nodes";
+test("nodes of another cluster than the named one get no request", async (t) => {
+  const node = await startNode(t);
+  const write = connect(t, node, { cluster: "named" }).put("a", "1");
+  await assert.rejects(write, { name: "Unavailable", code: "wrong_cluster" });
+  assert.equal(node.requests.length, 0);
+});
 
-  test(`${nodes} of another cluster than the named one get no request`, async (t) => {
-    const node = await startNode(t, { isOld });
-    const write = connect(t, node, { cluster: "named" }).put("a", "1");
-    await assert.rejects(write, { name: "Unavailable", code: "wrong_cluster" });
-    assert.equal(node.requests.length, 0);
-  });
+test("learned addresses are used only in the same cluster", async (t) => {
+  const peers = await startNodes(t, { cluster: "other" }, { isOld: true }, {});
+  const given = await startNode(t, { peers });
+  const db = connect(t, given);
+  await db.get("a");
+  given.handle = (response) => refuse(response, 503, "unavailable");
+  await eventually(async () => (await db.get("a")) && peers[0].probes > 0 && peers[1].probes > 0);
+  assert.deepEqual(peers.map(({ requests }) => requests.length > 0), [false, false, true]);
+});
 
-  test(`${nodes} at learned addresses are used only in the same cluster`, async (t) => {
-    const peers = await startNodes(t, { isOld, cluster: "other" }, { isOld });
-    const given = await startNode(t, { isOld, peers });
-    const db = connect(t, given);
-    await db.get("a");
-    given.handle = (response) => refuse(response, 503, "unavailable");
-    await eventually(async () => (await db.get("a")) && peers[0].probes > 0);
-    assert.deepEqual(peers.map(({ requests }) => requests.length > 0), [false, true]);
+test("a cluster that is too old is refused", async (t) => {
+  const tooOld = { name: "Unavailable", code: "upgrade_needed", message: /library of its release/ };
+  const old = await startNode(t, { isOld: true });
+  await assert.rejects(connect(t, old, { timeout: 3600 }).put("a", "1"), tooOld);
+  assert.equal(old.requests.length, 0);
+
+  const unknownField = (response) =>
+    response.writeHead(400, { "Content-Type": "application/problem+json" })
+      .end('{"code":"bad_request","detail":"an add has the unknown field sum"}');
+  const node = await startHistoryNode(t, {
+    "GET /v1/feeds/shop": json({ state: "active" }),
+    "POST /v1/snapshots": undefined,
+    "GET /v1/kv": refusal(404, "no_such_key"),
+    "POST /v1/txn": inTurn(json({ succeeded: false, results: [] }), unknownField),
   });
-}
+  const db = connect(t, node);
+  await assert.rejects(db.feed("shop").ready, tooOld);
+  assert.equal(node.calls().length, 1);
+  await assert.rejects(db.snapshot(), tooOld);
+  // The first transaction fails at its refresh, and the second at its commit.
+  for (let i = 0; i < 2; i++) {
+    await assert.rejects(db.transact((txn) => txn.get("a").then(() => txn.add("b"))), tooOld);
+  }
+  assert.equal(node.calls("POST /v1/txn/refresh").length, 1);
+});
 
 test("a replacement of the cluster is followed, and ends what began before it", async (t) => {
   const locks = lockHandler();
@@ -80,7 +103,7 @@ test("a watch of another history reports a new value that has the old etag", asy
       if (url.startsWith("/v1/kv")) {
         return response.end(JSON.stringify({ items: [{ key: "a", value: history, etag: "1" }] }));
       }
-      if (headers["multiraft-history"] === "first") return refuse(response, 410, "compacted");
+      if (headers["last-event-id"] === "first:1") return refuse(response, 410, "compacted");
       (stream = response).setHeader("Multiraft-History", history).write("id: 1\n\n");
     },
   });

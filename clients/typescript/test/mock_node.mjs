@@ -29,7 +29,7 @@ export async function startNode(t, fields = {}) {
   const server = createServer((request, response) => {
     if (request.url === "/livez") node.probes++;
     else if (request.url === "/readyz") node.surveys++;
-    else if (!/^\/v1\/(cluster|nodes)/.test(request.url)) node.requests.push(request);
+    else if (request.url !== "/v1/nodes") node.requests.push(request);
     if (node.isFrozen) return;
     response.setHeader("Multiraft-Served-By", "1").setHeader("Multiraft-Time", Date.now());
     response.setHeader("X-Request-Id", request.headers["x-request-id"]);
@@ -42,8 +42,8 @@ export async function startNode(t, fields = {}) {
     if (request.url === "/readyz") return refuse(response, 404, "no_such_path");
     if (request === node.requests.at(-1)) return node.handle(response, request);
     const nodes = node.peers.map(({ address }) => ({ api_address: address }));
-    response.end(JSON.stringify({ id: node.cluster, nodes }));
-    if (request.url === "/v1/nodes") node.discoveries++;
+    response.end(JSON.stringify({ nodes }));
+    node.discoveries++;
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   node.port = server.address().port;

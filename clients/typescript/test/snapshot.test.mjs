@@ -30,15 +30,14 @@ test("every read names the snapshot, and stays within its keys", async (t) => {
   assert.deepEqual([reads[0], reads[2]].map(boundsOf), [[null, null], ["cC9r", null]]);
 });
 
-test("wrong arguments send nothing, and an old node asks for an upgrade", async (t) => {
-  const node = await startHistoryNode(t, { "POST /v1/snapshots": undefined });
+test("wrong arguments send nothing", async (t) => {
+  const node = await startHistoryNode(t);
   const db = connect(t, node);
   for (const options of [{ ttl: 2 }, { ttl: 3.5 }, { prefix: "p", start: "pa" }, { key: "a" }]) {
     await assert.rejects(db.snapshot(options), InvalidRequest);
   }
   await assert.rejects(db.group(1).snapshot(), /sharded keyspace/);
   assert.deepEqual(node.calls(), []);
-  await assert.rejects(db.snapshot(), { name: "Unavailable", code: "upgrade_needed" });
 });
 
 test("a snapshot that expires between two pages fails the scan", async (t) => {

@@ -42,12 +42,11 @@ test("a watch has its given position before a node has sent an event", async (t)
   const node = await startHistoryNode(t, { "GET /v1/watch": silent, "POST /v1/watch": silent });
   const db = connect(t, node);
   const long = `h:${"1".repeat(14 << 10)}`;
-  for (const [position, history, id] of [["h:5", "h", "5"], ["5", undefined, "5"],
-    ["h:", undefined, "h:"], [long]]) {
+  for (const [position, id] of [["h:5", "h:5"], [long]]) {
     const watch = db.watch({ position, status: true });
     assert.deepEqual(await take(watch, 2), ["connected", `progress ${position}`]);
     const { headers, body } = node.calls().at(-1);
-    assert.deepEqual([headers["multiraft-history"], headers["last-event-id"]], [history, id]);
+    assert.equal(headers["last-event-id"], id);
     assert.equal(body.position, id ? undefined : long);
   }
 });

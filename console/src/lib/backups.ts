@@ -36,7 +36,7 @@ export const useBackups = () => usePoll(() => get<Api["BackupRecords"]>("/v1/bac
 export const ageMs = ({ now }: Backup, iso: string) =>
   (now ? Date.parse(now) : Date.now()) - Date.parse(iso);
 
-/** Below cluster version 6, only the name shows that a record without an agent has had one. */
+/** In a record that 0.4.0 has stored, only the name shows that it has had an agent. */
 const isContinuous = ({ follower, location_id: id, name }: Backup) =>
   Boolean(follower || id) || name.startsWith("backup-");
 

@@ -37,8 +37,8 @@ function stateOf(nodes: Node[], health?: Api["Health"]): Zone["state"] {
 /** Divides the nodes into zones, sorted by name. The nodes without a zone come last. */
 export function zonesOf(nodes: Node[], health?: Api["Health"]): Zone[] {
   // A node announces its labels itself, so only health knows the zone of one that was already down
-  // when this node started. Nodes of older versions report no zones.
-  const known = new Map(health?.zones?.flatMap((zone) => zone.nodes.map((id) => [id, zone.name])));
+  // when this node started.
+  const known = new Map(health?.zones.flatMap((zone) => zone.nodes.map((id) => [id, zone.name])));
   const nameOf = (node: Node) => node.labels?.zone ?? known.get(node.id) ?? "";
   const names = [...new Set(nodes.map(nameOf))].sort();
   if (names[0] === "") names.push(...names.splice(0, 1));

@@ -11,7 +11,7 @@ type Feed = Api["Feed"];
 /** Health calls a feed lagging once it has used this share of a limit. */
 const LAGGING_SHARE = 0.5;
 
-/** The value of -history_max_mb in bytes. Undefined if there is no limit, or the node is older. */
+/** The value of -history_max_mb in bytes. Undefined if there is no limit. */
 async function getRangeLimit(): Promise<number | undefined> {
   const metrics = await (await send("GET", "/metrics")).text();
   return Number(/^multiraft_history_range_limit_bytes (.*)$/m.exec(metrics)?.[1]) || undefined;

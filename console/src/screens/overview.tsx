@@ -123,8 +123,7 @@ function Summary({ health }: { health: Api["Health"] }) {
         groups.leaderless - ranges.leaderless, groups.under_replicated - ranges.under_replicated)}
       />
     </div>
-    {/* The fields are missing if a proxy has sent the request to a node of an older version. */}
-    {"zones" in health && hasNames(zones) && <ZoneCard zones={zones} health={health} />}
+    {hasNames(zones) && <ZoneCard zones={zones} health={health} />}
     <Charts nodes={nodes} />
   </>;
 }

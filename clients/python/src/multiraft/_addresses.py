@@ -40,10 +40,9 @@ class Address:
         self._failures = 0
 
         self.cluster: str | None = None  # The one that it has last named.
-        self.is_confirmed = is_given  # It may be used even if it names no cluster.
         self.foreign_probes = 0  # How many in a row have named the same other cluster.
         self.foreign_since = NEVER
-        # The cluster's time minus now(). Clusters below version 4 do not offer their time.
+        # The cluster's time minus now(). A node that has just started may not know it.
         self.time_offset: float | None = None
 
         self.node: str | None = None

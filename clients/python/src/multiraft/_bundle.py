@@ -259,7 +259,7 @@ class Bundle:
         """Closes the connection, and returns the attempts that have no response."""
         self._close()
         members, address, time = self._open_members(), self._address, now()
-        # An older node or a proxy may be unable to pass bundles, so the retries are sent alone.
+        # A proxy may be unable to pass bundles, so the retries are sent alone.
         if members and time >= address.bundles_paused_until:
             address.bundles_paused_until = time + address.bundle_pause_seconds
             address.bundle_pause_seconds = min(2 * address.bundle_pause_seconds, PAUSE_SECONDS_MAX)

@@ -7,11 +7,11 @@ from collections.abc import Awaitable
 
 from . import _policy as policy
 from ._addresses import NEVER, Address
-from ._cluster import OtherRequest, RefusedName, WrongCluster
+from ._cluster import OldNode, OtherRequest, RefusedName, WrongCluster
 from ._connection import Interrupted
 from ._gate import Gate
 from ._http import EncodedResponse
-from ._messages import NotANode, Request, Response, Stamp
+from ._messages import NotANode, Request, Response, Stamp, too_old
 from ._policy import PROBE_AFTER_SECONDS
 from ._pool import Exchange
 from ._prober import TICK_SECONDS
@@ -453,7 +453,6 @@ class Call:
             code=str(response.document["code"]),
             outcome=response.document.get("outcome", ""),
             is_write=self._request.writes,
-            is_optional=self._request.is_optional,
             has_new_credentials=response.status == 401 and self._has_new_credentials(attempt),
         )
         self._is_lost |= reaction.is_in_doubt
@@ -510,6 +509,8 @@ class Call:
         def has(kind: type[OSError]) -> bool:
             return any(isinstance(failure, kind) for failure in known.values())
 
+        if has(OldNode) and not cluster.current:
+            return too_old()
         code, advice = "unreachable", "check the endpoints and that the nodes are running"
         if has(WrongCluster) and not cluster.current:
             code, advice = "wrong_cluster", "check the endpoints and the id of the cluster"

@@ -33,12 +33,16 @@ class RefusedName(ConnectionError):
     """A node does not accept the host name of an endpoint."""
 
 
+class OldNode(ConnectionError):
+    """A node is so old that it would ignore the headers of a request."""
+
+
 class OtherRequest(ConnectionError):
     """The response has the id of another request."""
 
 
 CONFIGURATION_ERRORS = (
-    ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError, WrongCluster
+    ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError, WrongCluster, OldNode
 )
 
 
@@ -60,10 +64,6 @@ class Cluster:
         self.given = [Endpoint(each, is_given=True) for each in dict.fromkeys(endpoints)]
         self.learned: list[Endpoint] = []
         self.next_discovery_at = NEVER
-        self.discovered_id: str | None = None  # Nodes of 0.3.0 report it only in /v1/cluster.
-        # The value of `replacements` at the last successful refresh, which needs version 6.
-        self.refreshed_in: int | None = -1
-        self.next_version_check_at = NEVER
         self.is_named = named is not None
         self._has_been_used = False
         self._first_vote_at = math.inf
@@ -94,8 +94,8 @@ class Cluster:
             self.current = None
 
     def is_up(self, address: Address) -> bool:
-        is_member = address.cluster == self.id if address.cluster else address.is_confirmed
-        return self.is_chosen and is_member and address.failure is None
+        # A node that has no cluster yet refuses every request that names one.
+        return self.is_chosen and address.cluster in (None, self.id) and address.failure is None
 
     def time_offset(self, address: Address) -> float | None:
         if address.time_offset is not None:
@@ -127,8 +127,8 @@ class Cluster:
             if cluster != address.cluster:
                 address.cluster, address.foreign_probes, address.time_offset = cluster, 0, None
             if cluster and cluster != self.id and self.is_chosen:
-                # Without an id, the nodes had no cluster yet or have just been upgraded.
-                self.id = self.id or self.discovered_id or (cluster if address.is_given else None)
+                # Without an id, the nodes had no cluster yet.
+                self.id = self.id or (cluster if address.is_given else None)
                 if self.id not in (None, cluster):
                     return self._reject(address, time, is_probe)
         if "multiraft-time" in fields and fields["multiraft-time"].isdecimal():
@@ -169,7 +169,7 @@ class Cluster:
     def _follow(self, cluster: str | None) -> None:
         log.warning("the cluster %s has been replaced by %s, which is now used", self.id, cluster)
         self.replacements += 1
-        self.id, self.discovered_id, self.current, self.learned = cluster, None, None, []
+        self.id, self.current, self.learned = cluster, None, []
         self.next_discovery_at = NEVER
         for address in self.addresses():
             address.foreign_probes, address.next_probe_at, address.probed_at = 0, NEVER, NEVER

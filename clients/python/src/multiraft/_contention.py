@@ -2,7 +2,7 @@
 
 from ._footprint import Cover, Footprint, Selector
 from ._keys import Keys
-from ._refresh import Refreshed, Reservation, can_refresh, refresh
+from ._refresh import Refreshed, Reservation, refresh
 from ._span import Span
 from ._system import now
 from ._values import Json
@@ -35,11 +35,13 @@ class Contention:
         self, used: Footprint, has_writes: bool, seconds: float, waits: list[Wait], deadline: float
     ) -> bool:
         """Prepares the next run, and returns whether it can start without a pause."""
+        if self.keys.group is not None:
+            return False  # Only the sharded keyspace has refreshes.
         self._conflicts += 1
         self._reserved_conflicts += self.refreshed.is_reserved
         self.refreshed = Refreshed()
         await self.release()
-        should_reserve = self._conflicts >= RESERVE_FROM_CONFLICT and can_refresh(self.keys)
+        should_reserve = self._conflicts >= RESERVE_FROM_CONFLICT
         selectors = self._select(used, has_writes, should_reserve)
         if not selectors:
             return False

@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 from ._addresses import Address
 from ._keys import Keys, Pages
-from ._messages import Request
+from ._messages import Request, too_old
 from ._repeater import Repeater
 from ._snapshot import DEFAULT_TTL, View
 from ._system import log, now
-from ._values import Event, Json, checked_position, decode, span_parameters
+from ._values import Event, Json, checked_position, decode
 from ._watch import Watcher
 from .errors import Compacted, InvalidRequest, SnapshotExpired, Unavailable
 
@@ -25,7 +25,7 @@ PROGRESS_SECONDS = 1
 
 
 class FeedMode(NamedTuple):
-    """A program that sets none of these may have been written for 0.4.0."""
+    """The options of a consumer. With any of them, the node sends the first copy."""
 
     compact: bool
     status: bool
@@ -39,8 +39,6 @@ class FeedMode(NamedTuple):
 
 class Consumer(Watcher):
     NAME = "feed"
-    # Proxies limit the size of headers, and every node that has feeds accepts a POST.
-    HEADER_POSITION_BYTES_MAX = 4 << 10
 
     _snapshot: View | None = None
     _late_ack: Repeater | None = None
@@ -67,7 +65,6 @@ class Consumer(Watcher):
         self._position = None if position is None else checked_position(position)
         self._pages: Pages | None = None
         self._loss: Compacted | None = None
-        self._has_read_route = False  # The cluster has version 6.
         # It lets the cluster recognize a late attempt to open the feed, which must not fence us.
         self._instance = os.urandom(8).hex()
         self._session: Json = {}  # The field that names it, if there is one.
@@ -98,15 +95,12 @@ class Consumer(Watcher):
         deadline = min(deadline, now() + self._caller.timeout)
         feed = await self._any_keys.call_json("GET", self._route, None, deadline)
         self._keys = self._any_keys.pinned()
-        start, end = _bound(feed, "start"), _bound(feed, "end")
-        self._query = span_parameters(None, start, end) | {"checkpoint": self._interval}
-        mode, self._has_read_route = self._mode, "compact" in feed
-        if feed.get("compact") and not mode.compact:
+        mode = self._mode
+        if "compact" not in feed:
+            raise too_old()
+        if feed["compact"] and not mode.compact:
             raise _unexpectedly_compact()
-        if mode.exclusive and not self._has_read_route:
-            detail = "an exclusive feed needs cluster version 6: upgrade all nodes"
-            raise Unavailable(detail, "upgrade_needed")
-        if self._has_read_route and mode.needs_session():
+        if mode.needs_session():
             await self._open_session(deadline)
         elif self._position is None and not mode.peek:
             # The feed must be pinned before the keys are read, to keep every change after that.
@@ -114,11 +108,11 @@ class Consumer(Watcher):
             await self._caller.call(restart, deadline)
         elif feed["state"] == "lost":
             raise _lost(feed.get("lost_detail", "the feed has lost changes").rstrip("."))
-        # The node's own first copy is unsorted and has deletions, which 0.4.0 did not deliver.
-        if self._position is not None or self._has_read_route and any(mode):
+        # The node's own first copy is unsorted and has deletions, so a program has to ask for it.
+        if self._position is not None or any(mode):
             await super().open(deadline)
         else:
-            await self._open_snapshot(start, end, deadline)
+            await self._open_snapshot(_bound(feed, "start"), _bound(feed, "end"), deadline)
         self._reported_at = now()
 
     async def _open_session(self, deadline: float) -> None:
@@ -137,8 +131,6 @@ class Consumer(Watcher):
         self._has_opened = True
 
     def _stream_request(self) -> Request:
-        if not self._has_read_route:
-            return super()._stream_request()
         body = self._session | {"checkpoint": self._interval, "idle": self._mode.status}
         if self._position is not None:
             body["position"] = self._position

@@ -104,16 +104,9 @@ class Keys:
     async def call_json(
         self, method: str, route: str, body: Json | None, deadline: float | None
     ) -> Json:
-        """Sends the first request of a snapshot or a feed, whose route an older node lacks."""
         request = self.json_request(method, route, body)
         request.returns_json, request.is_long_work = True, route == "snapshots"
-        try:
-            return (await self.caller.call(request, deadline)).document
-        except InvalidRequest as error:
-            if error.code not in ("no_such_path", "method_not_allowed"):
-                raise
-            detail = "snapshots and feeds need cluster version 5: upgrade all nodes"
-            raise Unavailable(detail, "upgrade_needed", error.request_id) from None
+        return (await self.caller.call(request, deadline)).document
 
     async def get(
         self, key: Data, deadline: float | None = None, parameters: dict[str, str] = {}
@@ -205,19 +198,10 @@ class Keys:
         if not any(body.values()):
             return TxnResult(True, [])
         encoded = json.dumps(body).encode()
-        try:
-            if has_writes(body):
-                response = await self._write(Write(call, body=encoded), deadline)
-            else:
-                response = await self.caller.call(self._txn_request(encoded, False), deadline)
-        except InvalidRequest as error:
-            if "unknown field" not in error.detail:
-                raise
-            detail = (
-                "scans and counts in transactions, and keep_ttl, need cluster version 5: "
-                f"upgrade all nodes ({error.detail})"
-            )
-            raise Unavailable(detail, "upgrade_needed", error.request_id) from None
+        if has_writes(body):
+            response = await self._write(Write(call, body=encoded), deadline)
+        else:
+            response = await self.caller.call(self._txn_request(encoded, False), deadline)
         return self._outcome(body, response)
 
     async def commit(
@@ -290,8 +274,8 @@ class Keys:
         if offset is None or cluster_id is None:
             raise Unavailable(
                 "a retry hook needs the id and the time of the cluster, so nothing was sent: "
-                "upgrade all nodes to 0.4.0 or later, or wait until they have started",
-                "upgrade_needed",
+                "wait until the nodes have started",
+                "unavailable",
             )
         self.caller.credentials.check(now())
         request.stamp = Stamp(os.urandom(16).hex(), int((now() + offset) * 1000), cluster_id)

@@ -36,7 +36,6 @@ class Request:
     is_urgent: bool = False  # It waits for no slot.
     is_renewal: bool = False  # Its hedges need no token.
     is_long_work: bool = False  # A healthy node may need any time for it.
-    is_optional: bool = False  # It is not retried if the cluster is too old for it.
     may_be_bundled: bool = False  # It concerns single keys, and has a small response.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.
@@ -78,9 +77,21 @@ class Response:
         return None
 
     def error(self) -> errors.Error:
-        problem = self.document
-        kind = error_type(self.status, str(problem["code"]))
-        return kind(problem.get("detail", ""), problem["code"], problem.get("request_id", ""))
+        code, detail = str(self.document["code"]), str(self.document.get("detail", ""))
+        request_id = self.document.get("request_id", "")
+        # Every supported node knows all routes and fields that the client sends.
+        has_unknown_field = self.status == 400 and "unknown field" in detail
+        if has_unknown_field or code in ("no_such_path", "method_not_allowed"):
+            return too_old(request_id)
+        return error_type(self.status, code)(detail, code, request_id)
+
+
+def too_old(request_id: str = "") -> errors.Unavailable:
+    detail = (
+        "the cluster is older than release 0.5.0 (cluster version 6): upgrade the cluster, or use "
+        "the library of its release"
+    )
+    return errors.Unavailable(detail, "upgrade_needed", request_id)
 
 
 def parse_object(body: bytes) -> Json | None:

@@ -85,16 +85,14 @@ def error_type(status: int, code: str) -> type[errors.Error]:
 
 
 def on_refusal(
-    *, status: int, code: str, outcome: str, is_write: bool, is_optional: bool,
-    has_new_credentials: bool,
+    *, status: int, code: str, outcome: str, is_write: bool, has_new_credentials: bool
 ) -> Reaction:
     # A request that is refused before it is routed has no outcome.
     is_unknown = outcome != "not_applied" if outcome else status >= 500 and status != 503
     is_in_doubt = is_write and is_unknown
     if status == 401 and has_new_credentials:
         return Reaction("retry", is_in_doubt)
-    is_permanent = code in PERMANENT_CODES or is_optional and code == "upgrade_needed"
-    if error_type(status, code) is errors.Unavailable and not is_permanent:
+    if error_type(status, code) is errors.Unavailable and code not in PERMANENT_CODES:
         return Reaction("retry", is_in_doubt, status in (503, 504), status != 429)
     return Reaction("await_others" if is_write and code not in STORED_CODES else "end", is_in_doubt)
 

@@ -4,11 +4,10 @@ Probes and discovery belong to no call. Any call that waits drives them, and so 
 """
 
 import math
-from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._addresses import NEVER, Address
-from ._cluster import Cluster, RefusedName
+from ._cluster import Cluster, OldNode, RefusedName
 from ._connection import Connection, Interrupted
 from ._credentials import Credentials
 from ._messages import parse_object
@@ -17,7 +16,6 @@ from ._policy import (
 )
 from ._pool import Exchange, Pool
 from ._runtime import Runtime
-from ._settings import is_cluster_id
 from ._survey import Survey, pick_nearest
 from ._system import chance, log, now, reraise_if_foreign
 from ._values import Json
@@ -34,8 +32,7 @@ class Errand:
     """A request that the client makes for itself."""
 
     exchange: Exchange
-    is_probe: bool  # Otherwise it is a step of discovery.
-    on_response: Callable[[Exchange, float], None]
+    is_probe: bool  # Otherwise it asks for the list of nodes.
     is_overdue: bool = False
 
 
@@ -156,15 +153,7 @@ class Prober:
     def _probe(self, address: Address) -> None:
         self._credentials.check(now())
         exchange = self._pool.send(address, "GET", "/livez", may_reuse=False)
-        self._begin(Errand(exchange, True, self._on_probe))
-
-    def _ask(
-        self, address: Address, target: str, is_probe: bool, then: Callable[[Exchange, float], None]
-    ) -> None:
-        lines = self._credentials.header_line
-        if self._cluster.id is not None:
-            lines += f"Multiraft-Cluster: {self._cluster.id}\r\n"
-        self._begin(Errand(self._pool.send(address, "GET", target, lines), is_probe, then))
+        self._begin(Errand(exchange, is_probe=True))
 
     def _begin(self, errand: Errand) -> None:
         self._errands.append(errand)
@@ -249,13 +238,15 @@ class Prober:
             self._drop(errand)  # If it has a response that nobody has read, that is too old.
         elif exchange.response.is_complete:
             self._errands.remove(errand)
-            is_anonymous = errand.on_response == self._on_probe
-            if failure := self._cluster.verify(exchange, time, is_anonymous):
+            if failure := self._cluster.verify(exchange, time, errand.is_probe):
                 self._pool.discard(connection)
                 self._on_failure(errand, failure, time)
             else:
                 self._pool.give_back(connection, idle_max=1)
-                errand.on_response(exchange, time)
+                if errand.is_probe:
+                    self._on_probe(exchange, time)
+                else:
+                    self._on_nodes(exchange)
         elif connection.failure or is_expired:
             failure = connection.failure or TimeoutError("no response in time")
             self._drop(errand)
@@ -291,45 +282,26 @@ class Prober:
             cluster.mark_down(address, failure, time)
             return
         address.offers_bundles = exchange.response.fields.get("multiraft-bundles") == "true"
+        if not (address.offers_bundles or address.cluster):
+            cluster.mark_down(address, OldNode("the node is older than release 0.5.0"), time)
+            return
         address.note_round_trip(exchange.connection.active_at - exchange.started_at)
-        if address.cluster and cluster.id or address.is_given and not cluster.is_named:
-            address.pass_probe(time)
-        else:
-            # A node of 0.3.0 ignores Multiraft-Cluster, and may belong to a different cluster.
-            address.is_confirmed &= address is cluster.current
-            self._ask(address, "/v1/cluster", True, self._on_confirmation)
-
-    def _on_confirmation(self, exchange: Exchange, time: float) -> None:
-        cluster, address = self._cluster, exchange.address
-        named = document_of(exchange).get("id")
-        address.is_confirmed = named is not None and named == (cluster.id or cluster.discovered_id)
-        # A user without the role monitor cannot ask, and a wrong token is for the call to report.
-        address.is_confirmed |= address.is_given and exchange.response.status in (401, 403)
-        if address.is_confirmed:
-            address.pass_probe(time)
-        elif address.is_given and is_cluster_id(named):
-            cluster.mark_down(address, cluster.mismatch(named), time)
-        else:
-            failure = ConnectionError("the node has not confirmed that it belongs to this cluster")
-            cluster.mark_down(address, failure, time)
+        address.pass_probe(time)
 
     def _discover(self, address: Address, time: float) -> bool:
         is_due = time >= self._cluster.next_discovery_at
         if is_due:
             self._cluster.next_discovery_at = time + REFRESH_SECONDS
-            self._ask(address, "/v1/cluster", False, self._on_cluster)
+            lines = self._credentials.header_line
+            if self._cluster.id is not None:
+                lines += f"Multiraft-Cluster: {self._cluster.id}\r\n"
+            self._begin(Errand(self._pool.send(address, "GET", "/v1/nodes", lines), is_probe=False))
         return is_due
 
-    def _on_cluster(self, exchange: Exchange, time: float) -> None:
-        status = exchange.response.status
-        if status == 403:
+    def _on_nodes(self, exchange: Exchange) -> None:
+        if exchange.response.status == 403:
             self._cluster.next_discovery_at = math.inf  # The user lacks the role monitor.
-        elif status == 200:
-            if is_cluster_id(named := document_of(exchange).get("id")):
-                self._cluster.discovered_id = named
-            self._ask(exchange.address, "/v1/nodes", False, self._on_nodes)
-
-    def _on_nodes(self, exchange: Exchange, time: float) -> None:
+            return
         try:
             self._cluster.learn(document_of(exchange)["nodes"], exchange.address)
         except (LookupError, TypeError) as error:

@@ -2,7 +2,6 @@
 
 from dataclasses import dataclass
 
-from ._addresses import NEVER
 from ._footprint import Selector, Use
 from ._keys import Keys
 from ._span import Span, first_key_from
@@ -10,7 +9,6 @@ from ._system import chance, log, now
 from ._values import Item, Json, decode
 from .errors import Error
 
-VERSION_CHECK_INTERVAL_SECONDS = 5
 RELEASE_SECONDS = 0.25
 
 
@@ -26,7 +24,7 @@ class Reservation:
     async def release(self, keys: Keys) -> None:
         body = {"id": self.id, "keys": [each.fields() for each in self.selectors]}
         request = keys.json_request("POST", "txn/release", body)
-        request.is_urgent = request.is_optional = True
+        request.is_urgent = True
         try:
             await keys.caller.call(request, now() + RELEASE_SECONDS)
         except Error as error:
@@ -73,35 +71,23 @@ class Refreshed:
         return [], span
 
 
-def can_refresh(keys: Keys) -> bool:
-    """Whether the cluster is known to have version 6, which a successful refresh proves."""
-    return keys.group is None and keys.caller.cluster.refreshed_in == keys.replacements
-
-
 async def refresh(
-    keys: Keys,
-    selectors: list[Selector],
-    deadline: float,
-    is_consistent: bool = False,
-    reserve: Json | None = None,
+    keys: Keys, selectors: list[Selector], deadline: float, is_consistent: bool,
+    reserve: Json | None,
 ) -> Refreshed | None:
-    """Returns None if it has failed, or if the cluster was recently found to be too old."""
-    cluster = keys.caller.cluster
-    if not can_refresh(keys):
-        if keys.group is not None or now() < cluster.next_version_check_at:
-            return None
-        cluster.next_version_check_at = now() + VERSION_CHECK_INTERVAL_SECONDS
+    """Returns None if it has failed, unless the cluster needs an upgrade."""
     body: Json = {"keys": [each.fields() for each in selectors], "consistent": is_consistent}
     if reserve:
         body["reserve"] = reserve
     request = keys.json_request("POST", "txn/refresh", body)
-    request.returns_json = request.is_optional = True
+    request.returns_json = True
     try:
         response = await keys.caller.call(request, deadline)
     except Error as error:
+        if error.code == "upgrade_needed":
+            raise
         log.debug("a refresh has failed: %s", error)
         return None
-    cluster.refreshed_in, cluster.next_version_check_at = keys.replacements, NEVER
     document = response.document
     results = document.get("results", [])
     refreshed = Refreshed(bool(results and document["consistent"]), document["reserved"])

@@ -6,19 +6,17 @@ from collections.abc import AsyncGenerator, Awaitable, Generator, Iterable
 from typing import NoReturn, Protocol, TypeVar
 
 from ._contention import Wait
-from ._footprint import Footprint, Selector, Use, span_of
+from ._footprint import Footprint, Use, span_of
 from ._keys import LINEARIZABLE, Keys
 from ._lock import Lease
 from ._operations import BYTES_MAX, ITEMS_MAX, Compare, Op, checked_list, too_many_items
 from ._own_writes import combined, is_relative, item_after
 from ._read_set import ReadSet, Scanned
-from ._refresh import Refreshed, can_refresh, refresh
+from ._refresh import Refreshed
 from ._span import Span
 from ._system import now
 from ._values import Data, Item, checked_int, checked_key
 from .errors import Error, InvalidRequest, LockLost
-
-VERSION_CHECK_SECONDS_MAX = 1
 
 T = TypeVar("T")
 
@@ -143,7 +141,7 @@ class Run:
             return False
         # A renewal changes the etag of a lock, but not its value.
         compare += [Compare.value(lease.key, lease.value) for lease in self._leases]
-        blind_adds = await self._blind_adds(operations)
+        blind_adds = self._blind_adds(operations)
         keys = self.keys.with_hook(self._timed_hook) if self.keys.hook else self.keys
         if await keys.txn("transact", compare, operations, (), self.deadline, blind_adds):
             return True
@@ -159,14 +157,11 @@ class Run:
         # A page of a scan does not count, because it may have skipped empty ranges earlier.
         return self._requests == 1 and not self.reads.scans
 
-    async def _blind_adds(self, operations: list[Op]) -> set[bytes]:
-        """The keys whose adds need no sum, provided that the cluster can leave it out."""
-        keys = {op.key for op in operations if op.kind == "add" and op.key not in self.reads.etags}
-        if keys and not can_refresh(self.keys):
-            seconds = min((self.deadline - now()) / 4, VERSION_CHECK_SECONDS_MAX)
-            selector = Selector(span_of(min(keys)), Use.READ, True)
-            await refresh(self.keys, [selector], now() + seconds)
-        return keys if can_refresh(self.keys) else set()
+    def _blind_adds(self, operations: list[Op]) -> set[bytes]:
+        """The keys whose adds need no sum. Only the sharded keyspace gains by leaving it out."""
+        if self.keys.group is not None:
+            return set()
+        return {op.key for op in operations if op.kind == "add" and op.key not in self.reads.etags}
 
     async def _timed_hook(self, text: str) -> None:
         assert self.keys.hook

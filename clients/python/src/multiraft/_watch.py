@@ -23,6 +23,8 @@ SILENCE_SECONDS = 12
 HEARTBEAT_SILENCE_SECONDS = 2.5
 # While a member is down, a node needs over five seconds to find that a position is gone.
 RESUME_SECONDS_MIN = 15
+# A longer position is sent in the body of a POST.
+HEADER_POSITION_BYTES_MAX = 14 << 10
 
 
 def fingerprint(etag: int, value: bytes) -> bytes:
@@ -76,8 +78,6 @@ class Mirror:
 
 class Watcher:
     NAME = "watch"
-    # A longer position is sent in the body of a POST, which nodes of 0.3.0 do not accept.
-    HEADER_POSITION_BYTES_MAX = 14 << 10
 
     def __init__(
         self,
@@ -97,7 +97,6 @@ class Watcher:
         self._reports_status = status
         self._seems_connected = False  # To the application.
         self._position: str | None = None
-        self._history: str | None = None
         # A call outlives a next() that has run out of time, so that short waits make progress.
         self._call: Call | None = None
         self._stream: tuple[Scope, Connection] | None = None
@@ -114,8 +113,7 @@ class Watcher:
                 "initial and position exclude each other: after Compacted, discard your copy and "
                 "watch with initial alone"
             )
-        history, _, rest = checked_position(position).partition(":")
-        self._history, self._position = (history, rest) if history and rest else (None, position)
+        self._position = checked_position(position)
 
     def __del__(self) -> None:
         self.close()
@@ -209,17 +207,12 @@ class Watcher:
         self._queue.clear()
         self._report(Event("disconnected"))
         self._keys = self._any_keys
-        self._position = self._history = self._mirror.pages = None
+        self._position = self._mirror.pages = None
         return True
 
     def _report(self, event: Event) -> None:
         if self._reports_status:
             self._queue.append(event)
-
-    def _whole_position(self) -> str | None:
-        if self._history and self._position and ":" not in self._position:
-            return f"{self._history}:{self._position}"
-        return self._position
 
     async def _proceed(self, begin: Callable[[], Call], until: float) -> Response | None:
         """Continues the pause or the call that is in progress, or else begins a call."""
@@ -255,13 +248,11 @@ class Watcher:
         request = Request("GET", self._keys.target("watch", self._query))
         if self._position is None:
             return request
-        if len(self._position) > self.HEADER_POSITION_BYTES_MAX:
+        if len(self._position) > HEADER_POSITION_BYTES_MAX:
             request.method, request.headers["Content-Type"] = "POST", "application/json"
-            request.body = json.dumps({"position": self._whole_position()}).encode()
+            request.body = json.dumps({"position": self._position}).encode()
         else:
             request.headers["Last-Event-ID"] = self._position
-            if self._history is not None:
-                request.headers["Multiraft-History"] = self._history
         return request
 
     def _disconnect(self) -> None:
@@ -315,26 +306,29 @@ class Watcher:
 
     def _take(self, data: bytes, connection: Connection) -> None:
         events = self._events.feed(data)
-        has_moved = self._events.position != self._position
+        position = self._events.position
+        history = connection.response.fields.get("multiraft-history")
+        if history and position and ":" not in position:
+            position = f"{history}:{position}"
+        has_moved = position != self._position
         if has_moved:
-            self._history = connection.response.fields.get("multiraft-history", self._history)
             if self._position is None:
                 self._on_connected()
                 # The scan starts after the stream, so that no change falls between them.
                 if self._mirror:
                     self._mirror.begin_scan(self._keys)
             self._failures, self._failed_address = 0, None
-        self._position = self._events.position
+        self._position = position
         self._queue += events
         if has_moved and self._reports_status:
-            self._queue.append(Event("progress", position=self._whole_position()))
+            self._queue.append(Event("progress", position=self._position))
 
     def _on_connected(self) -> None:
         if self._keys.replacements is None:
             self._keys = self._keys.pinned()
         self._report(Event("connected"))
         if not self._has_opened and self._position is not None:
-            self._report(Event("progress", position=self._whole_position()))
+            self._report(Event("progress", position=self._position))
         self._has_opened = True
 
     def _ttl_reader(self, sender: Address) -> Callable[[Json], int | None]:
