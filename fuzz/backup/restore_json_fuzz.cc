@@ -6,6 +6,8 @@
 #include "backup/restore_json.h"
 #include "base/assert.h"
 #include "fuzz/input.h"
+#include "responses/reader.h"
+#include "responses/restores.h"
 
 using namespace multiraft;
 
@@ -13,8 +15,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto update = backup::parse_restore_update(fuzz::view_of(data, size))) {
     MR_ASSERT(*backup::parse_restore_update(backup::restore_update_json(*update)) == *update);
   }
-  if (const auto history = backup::parse_restores(fuzz::view_of(data, size))) {
-    MR_ASSERT(*backup::parse_restores(backup::restores_json(*history)) == *history);
+  const auto read = [](std::string_view text) {
+    return backup::restores_from(responses::from_text<responses::Restores>(text));
+  };
+  if (const auto history = read(fuzz::view_of(data, size))) {
+    MR_ASSERT(*read(backup::restores_json(*history)) == *history);
   }
   return 0;
 }

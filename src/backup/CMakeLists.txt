@@ -1,8 +1,8 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
   PUBLIC balance_wait.h restore_obstacles.h
-         change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
-         answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
+         change_reader.h feed_reader.h outage.h snapshot_holder.h
+         answers.h archive.h placer.h restore.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
          archive_writer.h clients.h progress.h source.h source_check.h workers.h
          group_fetcher.h key_cover.h key_loader.h load_pipeline.h low_water_mark.h node_clients.h
@@ -10,16 +10,16 @@ mr_module(backup COLD
          access.h relation.h restore_permissions.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
-          retrying_client.cc restore_users.cc restore_stores.cc placer.cc
+          restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
           balance_wait.cc restore_obstacles.cc
-          change_reader.cc failure.cc feed_reader.cc key_span.cc snapshot_holder.cc
+          change_reader.cc feed_reader.cc snapshot_holder.cc
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
           range_saver.cc cluster_clock.cc lock_value.cc range_recovery.cc
           access.cc relation.cc restore_permissions.cc restore_target.cc
-  DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
-  PRIVATE_DEPS mr_responses mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers
+  DEPS mr_client_api mr_storage mr_auth mr_kv mr_registry mr_env mr_base
+  PRIVATE_DEPS mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers
                Boost::json absl::strings absl::time)
 
 mr_test(backup_test

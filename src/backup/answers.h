@@ -1,5 +1,5 @@
 #pragma once
-// What nodes answer to a program that saves or restores a cluster.
+// What a backup or a restore needs to know about a cluster, from the responses of its nodes.
 
 #include <map>
 #include <string>
@@ -22,10 +22,6 @@ struct RangeAnswer {
   NodeId leader{};  ///< 0 if it is not known.
 };
 
-/// An answer that is no success, as an error: its code, detail and the node. Only a node's own
-/// answer gives kNotFound or kConflict.
-Status problem_of(const client::Response& response);
-
 /// The range that holds the key, as one node knows it.
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// All ranges, by their first keys. If they change meanwhile, the list may have gaps and overlaps.
@@ -40,8 +36,8 @@ Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& clien
 
 enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
 Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);
-/// A number that changes when a closed store is created again or recovered. 0 for other groups.
-Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group);
+/// It changes when a closed store is created again or recovered. Empty for other groups.
+Result<std::string> ask_restore_epoch(client::Client& client, GroupId group);
 
 struct PlacementAnswer {
   bool is_paused = false;
@@ -82,7 +78,7 @@ struct GroupRefusal {
   GroupId group;
   Status why;
 };
-/// POST /v1/groups returns 200 for a list, even if it has refused some of the groups.
+/// The creation of a list of groups succeeds even if the cluster has refused some of them.
 Result<std::vector<GroupRefusal>> refused_groups(const client::Response& response);
 
 struct LockedKeys {

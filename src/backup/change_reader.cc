@@ -4,13 +4,13 @@
 #include <utility>
 #include <vector>
 
-#include "backup/key_span.h"
-#include "backup/retrying_client.h"
+#include "backup/outage.h"
 #include "base/limits.h"
+#include "client/api/keys.h"
+#include "client/api/retry.h"
+#include "client/api/streams.h"
 #include "client/core/resume_point.h"
 #include "client/event_stream.h"
-#include "responses/history.h"
-#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
@@ -30,31 +30,36 @@ client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
   if (!query.position.empty()) body["position"] = query.position;
   if (!feed.session.empty()) body["session"] = feed.session;
   if (feed.reports_idle) body["idle"] = true;
-  std::vector<client::Field> fields;
-  if (feed.has_heartbeats) fields.push_back({"Multiraft-Heartbeat", "true"});
-  return {"POST", feed.path + "/read", std::move(fields), json::serialize(body),
-          "application/json"};
+  client::Request request = client_api::read_feed(feed.name, body).request;
+  if (feed.has_heartbeats) request.fields.push_back({"Multiraft-Heartbeat", "true"});
+  return request;
 }
 
 /// A span with a missing boundary would delete more keys than it should.
 std::optional<KeyChange> change_in(const client::ServerEvent& event) {
   using Kind = KeyChange::Kind;
-  const json::value data = responses::parse_json(event.data);
+  const auto etag_text = [](uint64_t etag) { return etag != 0 ? std::to_string(etag) : ""; };
   if (event.name != "delete_span") {
-    KeyChange change = KeyChange::from(data, event.name == "put" ? Kind::kPut : Kind::kDelete);
-    return change.key.empty() ? std::nullopt : std::optional(std::move(change));
+    auto change = responses::from_text<responses::Change>(event.data);
+    if (change.key.empty()) return std::nullopt;
+    return KeyChange{.kind = event.name == "put" ? Kind::kPut : Kind::kDelete,
+                     .key = std::move(change.key),
+                     .value = std::move(change.value).value_or(""),
+                     .etag = etag_text(change.etag),
+                     .expires_at = change.expires_at.value_or("")};
   }
-  auto span = responses::from_json<responses::DeletedSpan<responses::Owned>>(data);
+  auto span = responses::from_text<responses::DeletedSpan<responses::Owned>>(event.data);
   if (!span.start || !span.end) return std::nullopt;
   return KeyChange{.kind = Kind::kDeleteSpan,
                    .key = std::move(*span.start),
                    .end = std::move(*span.end),
-                   .etag = span.etag != 0 ? std::to_string(span.etag) : ""};
+                   .etag = etag_text(span.etag)};
 }
 
 client::Request watch_request(const ChangeQuery& query) {
-  client::Request request;
-  request.target = "/v1/watch?checkpoint=" + interval_text(query) + span_query(query.span);
+  client::Request request = within(query.span, client_api::watch_keys("").with_parameter(
+                                                   "checkpoint", interval_text(query)))
+                                .request;
   if (query.position.size() > kHeaderPositionBytesMax) {
     request.method = "POST";
     request.body = json::serialize(json::object{{"position", query.position}});
@@ -121,24 +126,17 @@ class ChangeResponse {
 
 }  // namespace
 
-KeyChange KeyChange::from(const json::value& item, Kind kind) {
-  return {.kind = kind,
-          .key = responses::bytes_in(item, "key"),
-          .value = responses::bytes_in(item, "value"),
-          .etag = responses::text_in(item, "etag"),
-          .expires_at = responses::text_in(item, "expires_at")};
-}
-
-Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
-                     ChangeConsumer& consumer) {
+client_api::Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
+                                 ChangeConsumer& consumer) {
   bool waits = query.waits_at_start;
   bool is_abandoned = false;
-  for (bool is_outage_noted = false;; wait_for(env, is_abandoned ? 0 : kReconnectNs)) {
+  for (bool is_outage_noted = false;;
+       (void)client_api::pause(env, is_abandoned ? 0 : kReconnectNs)) {
     consumer.note_connection();
     client::Request request = query.feed ? feed_request(query, *query.feed) : watch_request(query);
     ChangeResponse events(query.position, consumer);
-    Failure end = client.call(std::move(request),
-                              [&events](std::string_view bytes) { return events.feed(bytes); });
+    client_api::Failure end = client.call(
+        std::move(request), [&events](std::string_view bytes) { return events.feed(bytes); });
     if (!events.status()) return events.status();
     query.position = events.position();
     is_abandoned = events.is_abandoned();
@@ -147,7 +145,7 @@ Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery 
     if (end && end->status == 200 && end->field("Content-Type").starts_with("text/event-stream")) {
       continue;
     }
-    if (!waits || !is_temporary(end)) return end ? end : status_of(end);
+    if (!waits || !is_outage(end)) return end ? end : client_api::status_of(end);
     if (!std::exchange(is_outage_noted, true)) consumer.note_outage(end);
   }
 }

@@ -6,14 +6,10 @@
 #include <span>
 #include <string>
 
-#include "backup/failure.h"
 #include "base/span.h"
+#include "client/api/failure.h"
 #include "env/env.h"
 #include "multiraft/client.h"
-
-namespace boost::json {
-class value;
-}
 
 namespace multiraft::backup {
 
@@ -26,10 +22,6 @@ struct KeyChange {
   std::string value{};
   std::string etag{};
   std::string expires_at{};  ///< RFC 3339; empty: never.
-
-  /// From an item of a listing, or the data of an event about one key. The key is empty if that is
-  /// neither.
-  static KeyChange from(const boost::json::value& item, Kind kind = Kind::kPut);
 };
 
 /// The changes so far lead to the state that the keys had at one instant.
@@ -57,12 +49,12 @@ class ChangeConsumer {
   /// asks whenever bytes arrive, but only on a connection that has had a checkpoint.
   virtual bool wants_checkpoint() { return false; }
   /// The reader has begun to wait for the cluster.
-  virtual void note_outage(const Failure& failure) = 0;
+  virtual void note_outage(const client_api::Failure& failure) = 0;
 };
 
 /// For the stream of a feed.
 struct FeedRoute {
-  std::string path;
+  std::string name;
   std::string session{};  ///< Empty for a reader that only looks.
   bool reports_idle = false;
   bool has_heartbeats = false;  ///< Bytes arrive every second, also while nothing changes.
@@ -79,7 +71,7 @@ struct ChangeQuery {
 
 /// Blocks until a failure that waiting cannot cure, such as is_history_gone(). Delivers each change
 /// once: it holds changes back until a position covers them, and resumes there on any node.
-Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
-                     ChangeConsumer& consumer);
+client_api::Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
+                                 ChangeConsumer& consumer);
 
 }  // namespace multiraft::backup

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "backup/retrying_client.h"
+#include "backup/outage.h"
 
 namespace multiraft::backup {
 namespace {
@@ -47,11 +47,13 @@ Status Clients::check_running() const {
 }
 
 Status Clients::pause(int64_t duration_ns) const {
-  constexpr int64_t kStepNs = 250 * env::kMillisecond;
-  for (int64_t left_ns = duration_ns; left_ns > 0 && !stops_; left_ns -= kStepNs) {
-    wait_for(env_, std::min(left_ns, kStepNs));
-  }
-  return check_running();
+  return client_api::pause(env_, duration_ns, [this] { return check_running(); });
+}
+
+client_api::Patience Clients::patience(int64_t duration_ns) const {
+  return {.duration_ns = duration_ns,
+          .check_running = [this] { return check_running(); },
+          .may_pass = is_worth_resending};
 }
 
 }  // namespace multiraft::backup

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/access.h"
+#include "client/api/retry.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
@@ -40,6 +41,8 @@ class Clients {
   Status check_running() const;
   /// Blocks, but ends early with kCancelled after stop().
   Status pause(int64_t duration_ns) const;
+  /// Retries a request for this long, and ends after stop().
+  client_api::Patience patience(int64_t duration_ns = INT64_MAX) const;
 
  private:
   env::Environment& env_;

@@ -4,7 +4,8 @@
 
 #include <algorithm>
 #include <string>
-#include <utility>
+
+#include "client/api/cluster.h"
 
 namespace multiraft::backup {
 
@@ -14,9 +15,7 @@ ClusterClock::ClusterClock(const env::Clock& clock)
       read_at_(clock.now_since_boot()) {}
 
 bool ClusterClock::synchronize(client::Client& client) {
-  client::Request request{"GET", "/livez", {}, {}, {}};
-  request.retry = false;
-  const Result<client::Response> response = client.call(std::move(request));
+  const Result<client::Response> response = client.call(client_api::get_livez().once().request);
   uint64_t time_ms = 0;
   if (!response || !absl::SimpleAtoi(std::string(response->field("Multiraft-Time")), &time_ms)) {
     return false;

@@ -1,14 +1,11 @@
 #include "backup/feed_reader.h"
 
-#include <boost/json/serialize.hpp>
 #include <utility>
-#include <vector>
 
-#include "backup/retrying_client.h"
-#include "base/backoff.h"
+#include "backup/outage.h"
 #include "base/base64.h"
-#include "responses/history.h"
-#include "responses/reader.h"
+#include "client/api/history.h"
+#include "client/api/streams.h"
 
 namespace multiraft::backup {
 namespace {
@@ -18,37 +15,6 @@ namespace json = boost::json;
 /// Each acknowledgement writes to the ranges.
 constexpr int64_t kProgressIntervalNs = env::kSecond;
 
-client::Request request_with(std::string method, std::string target, const json::value& body = {}) {
-  if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
-  return {std::move(method), std::move(target), {}, json::serialize(body), "application/json"};
-}
-
-/// Asks for a JSON object that has the field `required`.
-MaybeFailure get_object(client::Client& client, const client::Request& request,
-                        std::string_view required, json::value& document) {
-  Result<client::Response> response = client.call(request);
-  if (!response || response->status != 200) return response;
-  document = responses::parse_json(response->body);
-  if (responses::find_field(document, required) != nullptr) return std::nullopt;
-  return Status(StatusCode::kInternal, "the response from " + response->endpoint + " lacks \"" +
-                                           std::string(required) +
-                                           "\"; check the endpoint and any proxy before it");
-}
-
-MaybeFailure post_to_feed(client::Client& client, std::string target, const json::value& body) {
-  Result<client::Response> response = client.call(request_with("POST", std::move(target), body));
-  return response && response->status == 204 ? MaybeFailure() : std::move(response);
-}
-
-template <class Response>
-MaybeFailure get_response(client::Client& client, const client::Request& request,
-                          std::string_view required, Response& response) {
-  json::value document;
-  MaybeFailure failure = get_object(client, request, required, document);
-  if (!failure) response = responses::from_json<Response>(document);
-  return failure;
-}
-
 }  // namespace
 
 FeedReader::FeedReader(client::Client& client, client::Client& ack_client, env::Environment& env,
@@ -57,32 +23,23 @@ FeedReader::FeedReader(client::Client& client, client::Client& ack_client, env::
       ack_client_(ack_client),
       env_(env),
       options_(std::move(options)),
-      path_("/v1/feeds/" + client::percent_encode(options_.name)),
-      consumer_(consumer) {}
+      consumer_(consumer),
+      patience_{
+          .pause_min_ns = 200 * env::kMillisecond,
+          .on_outage =
+              [&consumer](const client_api::Failure& failure) { consumer.note_outage(failure); },
+          .may_pass = is_outage} {}
 
-template <class Step>
-MaybeFailure FeedReader::patiently(Step step) {
-  Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
-  for (bool is_first = true;; is_first = false) {
-    MaybeFailure failure = step();
-    if (!failure || !is_temporary(*failure)) return failure;
-    if (is_first) consumer_.note_outage(*failure);
-    wait_for(env_, pauses.next_ns());
-  }
-}
-
-Failure FeedReader::run(std::string position) {
+client_api::Failure FeedReader::run(std::string position) {
   unacknowledged_.clear();
   refused_ack_.reset();
   owes_reset_ = false;
   offered_.clear();
   offer_at_ = env_.clock().now();
-  responses::Feed feed;
-  MaybeFailure failure = get_response(client_, request_with("GET", path_), "state", feed);
+  const auto feed = send(client_, client_api::get_feed(options_.name));
+  client_api::MaybeFailure failure = feed ? prepare_stream(*feed, position) : feed.failure();
   if (failure) return *failure;
-  failure = prepare_stream(feed, position);
-  if (failure) return *failure;
-  if (feed.compact.value_or(false)) consumer_.note_compact();
+  if (feed->compact.value_or(false)) consumer_.note_compact();
   if (!position.empty()) {
     MR_RETURN_IF_ERROR(consumer_.resume(position));
   } else if (options_.is_exclusive) {
@@ -95,16 +52,17 @@ Failure FeedReader::run(std::string position) {
       .position = std::move(position),
       .checkpoint_ns = options_.checkpoint_ns,
       .waits_at_start = true,
-      .feed = FeedRoute{path_, session_, options_.reports_idle, options_.has_heartbeats}};
+      .feed = FeedRoute{options_.name, session_, options_.reports_idle, options_.has_heartbeats}};
   failure = read_changes(client_, env_, std::move(query), *this);
   return refused_ack_ ? *refused_ack_ : *failure;
 }
 
-MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::string& position) {
+client_api::MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed,
+                                                    const std::string& position) {
   if (!options_.is_exclusive) return std::nullopt;
   if (!position.empty() && !session_.empty()) return std::nullopt;
   if (options_.makes_compact) {
-    if (MaybeFailure failure = make_compact(feed)) return failure;
+    if (client_api::MaybeFailure failure = make_compact(feed)) return failure;
   }
   const bool is_new = position.empty() && session_.empty();
   // A lost feed admits anyone without a position, but a reader that stores its positions would
@@ -118,8 +76,9 @@ MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::
   }
   if (is_new && !options_.former_position.empty()) {
     // If that position is of no use any more, the feed decides as for any new consumer.
-    MaybeFailure failure = open_session(options_.former_position);
-    if (!failure || !(is_history_gone(*failure) || has_code(*failure, "bad_request"))) {
+    client_api::MaybeFailure failure = open_session(options_.former_position);
+    if (!failure ||
+        !(client_api::is_history_gone(*failure) || client_api::has_code(*failure, "bad_request"))) {
       return failure;
     }
   }
@@ -127,29 +86,28 @@ MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::
 }
 
 /// A feed can be listed as compact although its conversion was interrupted, so this does not look.
-MaybeFailure FeedReader::make_compact(const responses::Feed& feed) {
+client_api::MaybeFailure FeedReader::make_compact(const responses::Feed& feed) {
   json::object definition{{"compact", true}};
   if (feed.span.start) definition["start_base64"] = encode_base64(*feed.span.start);
   if (feed.span.end) definition["end_base64"] = encode_base64(*feed.span.end);
   if (!feed.user.empty()) definition["user"] = feed.user;
-  const client::Request request = request_with("PUT", path_, definition);
-  json::value converted;
-  return patiently([&] { return get_object(client_, request, "state", converted); });
+  return retry(env_, patience_, [&] {
+    return send(client_, client_api::put_feed(options_.name, definition)).failure();
+  });
 }
 
-MaybeFailure FeedReader::open_session(const std::string& position) {
+client_api::MaybeFailure FeedReader::open_session(const std::string& position) {
   json::object body;
   if (!position.empty()) body["position"] = position;
   // A reader that begins again after a loss is the consumer, but has no position to prove it.
   if (options_.takes_over || !session_.empty()) body["take_over"] = true;
   // A late copy of this request then returns the same session, instead of ending it.
   body["instance"] = std::to_string(env_.random_u64());
-  const client::Request request = request_with("POST", path_ + "/open", body);
-  responses::FeedSession opened;
-  MaybeFailure failure =
-      patiently([&] { return get_response(client_, request, "session", opened); });
-  if (!failure) session_ = opened.session;
-  return failure;
+  return retry(env_, patience_, [&] {
+    const auto opened = send(client_, client_api::open_feed(options_.name, body));
+    if (opened) session_ = opened->session;
+    return opened.failure();
+  });
 }
 
 /// No checkpoint comes while nothing changes, so an acknowledgement that has failed is retried
@@ -182,11 +140,12 @@ Status FeedReader::acknowledge() {
   if (unacknowledged_.empty()) return Status::ok();
   json::object body{{"position", unacknowledged_}};
   if (!session_.empty()) body["session"] = session_;
-  MaybeFailure failure = post_to_feed(ack_client_, path_ + "/ack", body);
+  client_api::MaybeFailure failure =
+      send(ack_client_, client_api::acknowledge_feed(options_.name, body)).failure();
   if (!failure) unacknowledged_.clear();
-  if (!failure || is_temporary(*failure)) return Status::ok();
+  if (!failure || is_outage(*failure)) return Status::ok();
   refused_ack_ = std::move(failure);
-  return status_of(*refused_ack_);
+  return client_api::status_of(*refused_ack_);
 }
 
 }  // namespace multiraft::backup

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "backup/change_reader.h"
+#include "client/api/retry.h"
 
 namespace multiraft::responses {
 struct Feed;
@@ -59,17 +60,14 @@ class FeedReader final : private ChangeConsumer {
   /// without a position. The code `feed_in_use` means that the feed has another consumer, and
   /// `feed_taken_over` that it has got one. Further runs with a position continue the same session,
   /// so a reader that has lost the feed does not take it back.
-  Failure run(std::string position);
+  client_api::Failure run(std::string position);
   /// True if the last run asked for a first copy, and has ended before FeedConsumer::reset().
   bool owes_reset() const { return owes_reset_; }
 
  private:
-  MaybeFailure prepare_stream(const responses::Feed& feed, const std::string& position);
-  MaybeFailure make_compact(const responses::Feed& feed);
-  MaybeFailure open_session(const std::string& position);
-  /// Repeats the step during an outage.
-  template <class Step>
-  MaybeFailure patiently(Step step);
+  client_api::MaybeFailure prepare_stream(const responses::Feed& feed, const std::string& position);
+  client_api::MaybeFailure make_compact(const responses::Feed& feed);
+  client_api::MaybeFailure open_session(const std::string& position);
   Status acknowledge();
 
   Status take(std::span<const KeyChange> changes) override;
@@ -80,20 +78,20 @@ class FeedReader final : private ChangeConsumer {
   }
   void note_connection() override { consumer_.note_connection(); }
   bool wants_checkpoint() override { return consumer_.wants_checkpoint(); }
-  void note_outage(const Failure& failure) override { consumer_.note_outage(failure); }
+  void note_outage(const client_api::Failure& failure) override { consumer_.note_outage(failure); }
 
   client::Client& client_;
   client::Client& ack_client_;
   env::Environment& env_;
   const FeedOptions options_;
-  const std::string path_;
   FeedConsumer& consumer_;
+  const client_api::Patience patience_;
   bool owes_reset_ = false;
   std::string session_;
   std::string offered_;  ///< The last position that the consumer could store in this run.
   env::MonotonicTime offer_at_;
   std::string unacknowledged_;  ///< A position that the consumer has stored; or empty.
-  MaybeFailure refused_ack_;
+  client_api::MaybeFailure refused_ack_;
 };
 
 }  // namespace multiraft::backup

@@ -93,7 +93,7 @@ class ScriptedCluster final : public FeedConsumer {
   Status note_idle(const Checkpoint& checkpoint) override {
     return note("idle " + checkpoint.time);
   }
-  void note_outage(const Failure& /*failure*/) override { (void)note("outage"); }
+  void note_outage(const client_api::Failure& /*failure*/) override { (void)note("outage"); }
 
   bool keeps_progress = false;
   std::string fails_at;  ///< The consumer returns an error for this line.
@@ -150,7 +150,7 @@ class FeedReaderTest : public ::testing::Test {
   FeedReader make_reader(FeedOptions options = {.name = "f"}) {
     return {link_, link_, *env_, std::move(options), cluster_};
   }
-  Failure watch(const std::string& position) {
+  client_api::Failure watch(const std::string& position) {
     return read_changes(link_, *env_, {.position = position}, cluster_);
   }
   std::vector<std::string> bodies_of(const std::string& route) {
@@ -224,7 +224,7 @@ TEST_F(FeedReaderTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
                   {{0, put_event("a") + position_event("progress", "p1") + span},
                    {200, span + position_event("checkpoint", "p2") + position_event("idle", "p2")},
                    problem(409, "feed_taken_over")});
-  EXPECT_TRUE(has_code(make_reader().run(""), "feed_taken_over"));
+  EXPECT_TRUE(client_api::has_code(make_reader().run(""), "feed_taken_over"));
   EXPECT_THAT(
       cluster_.log(),
       ElementsAre("GET /v1/feeds/f", StartsWith(R"(POST /v1/feeds/f/open {"instance":)"), "reset",
@@ -259,7 +259,8 @@ TEST_F(FeedReaderTest, Session_IsOpenedAgainOnlyToBeginAgain) {
 
 TEST_F(FeedReaderTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver) {
   cluster_.script(kOpen, {kGone, problem(409, "feed_in_use")});
-  EXPECT_TRUE(has_code(make_reader({.name = "f", .former_position = "p1"}).run(""), "feed_in_use"));
+  EXPECT_TRUE(client_api::has_code(make_reader({.name = "f", .former_position = "p1"}).run(""),
+                                   "feed_in_use"));
   EXPECT_THAT(bodies_of(kOpen), ElementsAre(StartsWith(R"({"position":"p1","instance")"),
                                             StartsWith(R"({"instance")")));
   EXPECT_THAT(cluster_.log(), Not(Contains("reset")));
@@ -300,7 +301,7 @@ TEST_F(FeedReaderTest, Holder_RetriesAnOutage_ButNotARefusal) {
   Snapshot snapshot;
   cluster_.script("POST /v1/snapshots",
                   {{0}, problem(429, "overloaded"), problem(403, "forbidden"), {201}});
-  EXPECT_TRUE(has_code(*snapshots.take({}, snapshot), "forbidden"));
+  EXPECT_TRUE(client_api::has_code(*snapshots.take({}, snapshot), "forbidden"));
 }
 
 }  // namespace

@@ -3,9 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "backup/answers.h"
-#include "backup/failure.h"
-#include "client/problem.h"
+#include "client/api/groups.h"
 
 namespace multiraft::backup {
 namespace {
@@ -30,10 +28,11 @@ NodeId GroupFetcher::begin_download(const std::vector<NodeId>& voters, NodeId la
 
 GroupFetcher::Attempt GroupFetcher::download(const Order& order, NodeId& last_node,
                                              storage::Spool* spool, StateReader& reader) {
-  client::Request request;
-  request.target = "/v1/groups/" + to_string(order.group) + "/backup";
-  if (!order.view.empty()) request.target += "?" + order.view;
-  if (asks_for_forwarding_) request.target += order.view.empty() ? "?forward=1" : "&forward=1";
+  client::Request request = client_api::download_group(to_string(order.group))
+                                .with_parameter("snapshot", order.snapshot)
+                                .with_parameter("locked", order.skips_locks ? "skip" : "")
+                                .with_parameter("forward", asks_for_forwarding_ ? "1" : "")
+                                .request;
   Attempt attempt;
   last_node = begin_download(order.voters, last_node);
   attempt.response = nodes_.call(last_node, std::move(request), [&](std::string_view bytes) {
@@ -70,14 +69,14 @@ Result<bool> GroupFetcher::fetch(const Order& order, StateReader& reader) {
     MR_RETURN_IF_ERROR(clients_.check_running());
     const Result<client::Response>& response = attempt.response;
     if (response && response->status != 200) {
-      if (client::problem_code(*response) == "no_such_group") return false;
+      if (client_api::has_code(response, "no_such_group")) return false;
       // A node sends only a few backups at once, and the others of this command are moving.
       if (response->status == 429 && bytes_received_ != received_before) {
         MR_RETURN_IF_ERROR(clients_.pause(kBusyPauseNs));
         continue;
       }
-      if (is_history_gone(response)) has_snapshot_expired_ = true;
-      if (response->status != 421 || was_forwarded) return problem_of(*response);
+      if (client_api::is_history_gone(response)) has_snapshot_expired_ = true;
+      if (response->status != 421 || was_forwarded) return client_api::status_of(response);
       asks_for_forwarding_ = true;
       continue;
     }

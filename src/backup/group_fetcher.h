@@ -31,8 +31,9 @@ class GroupFetcher {
     GroupId group;
     std::string name;              ///< Of the file. With an empty one nothing is written.
     std::vector<NodeId> voters{};  ///< Empty: any node is asked.
-    std::string view{};            ///< A query that names a snapshot, or nothing.
+    std::string snapshot{};        ///< Its id. Empty: the group is read as it is then.
     Meter* meter = nullptr;
+    bool skips_locks = false;  ///< Locked keys are sent with their earlier values.
   };
   /// Checks the state with `reader`, and retries a download that breaks. False if a node says that
   /// there is no such group. The file is written only if the result is true.

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "backup/retrying_client.h"
 #include "base/assert.h"
 #include "base/span.h"
+#include "client/api/backups.h"
 #include "client/problem.h"
 
 namespace multiraft::backup {
@@ -33,7 +33,8 @@ uint64_t number_in_field(const client::Response& response, std::string_view name
 
 Result<RangeAnswer> KeyLoader::look_up(std::string_view key) {
   NodeClients::Route any_node(nodes_, NodeId());
-  RetryingClient client(any_node, clients_.environment(), kPatienceNs);
+  client_api::RetryingClient client(any_node, clients_.environment(),
+                                    clients_.patience(kPatienceNs));
   Result<RangeAnswer> range = ask_ranges(client, key);
   if (!range) return range;
   const MutexLock lock(mutex_);
@@ -129,7 +130,8 @@ Result<client::Response> KeyLoader::call(GroupId group, client::Request request)
   }
   NodeClients::Route route(nodes_, leader);
   Result<client::Response> response =
-      RetryingClient(route, clients_.environment(), kPatienceNs).call(std::move(request));
+      client_api::RetryingClient(route, clients_.environment(), clients_.patience(kPatienceNs))
+          .call(std::move(request));
   if (const NodeId named(response ? number_in_field(*response, "Multiraft-Leader") : 0); named) {
     const MutexLock lock(mutex_);
     if (leaders_.size() >= kRememberedGroupsMax) leaders_.clear();
@@ -143,10 +145,9 @@ Result<bool> KeyLoader::post(GroupId group, const kv::Load& piece) {
   const auto send_to = [&](bool is_forwarded) {
     std::string body(piece.needs_stamp() ? kv::with_stamp(kv::encode_load(piece), {}).view()
                                          : kv::encode_load(piece).view());
-    std::string target =
-        "/v1/groups/" + to_string(group) + (is_forwarded ? "/load?forward=1" : "/load");
-    return call(group,
-                {"POST", std::move(target), {}, std::move(body), "application/octet-stream"});
+    return call(group, client_api::load_piece(to_string(group), std::move(body))
+                           .with_parameter("forward", is_forwarded ? "1" : "")
+                           .request);
   };
   const bool is_forwarded = asks_for_forwarding_;
   auto answer = send_to(is_forwarded);
@@ -166,7 +167,7 @@ Result<bool> KeyLoader::post(GroupId group, const kv::Load& piece) {
                                              " is being restored from another backup. Continue "
                                              "with that backup, or delete the store first");
   }
-  const Status refused = problem_of(*answer);
+  const Status refused = client_api::status_of(answer);
   if (answer->status != 421) return refused;
   return Status(refused.code(),
                 refused.message() + ". Name all nodes in --endpoints, and add --continue");

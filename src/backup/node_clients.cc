@@ -4,6 +4,7 @@
 
 #include "backup/answers.h"
 #include "backup/workers.h"
+#include "client/api/cluster.h"
 
 namespace multiraft::backup {
 namespace {
@@ -58,7 +59,7 @@ Result<std::unique_ptr<client::Client>> NodeClients::take(NodeId& node) {
   std::unique_ptr<client::Client> client = clients_.make_for(std::move(endpoints));
   if (!has_choice) return client;
   // Only a small read quickly passes over a node that hangs. The client then stays with the next.
-  const Result<client::Response> alive = client->call({"GET", "/livez", {}, {}, {}});
+  const Result<client::Response> alive = client->call(client_api::get_livez().request);
   if (!alive) return alive.status();
   if (node && alive->endpoint != addresses_.at(node).to_string()) {
     const MutexLock lock(mutex_);

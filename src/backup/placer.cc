@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <string_view>
 #include <tuple>
 
@@ -66,11 +65,11 @@ std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
   return chosen;
 }
 
-std::string Placer::group_json(const registry::GroupRecord& former) {
+json::object Placer::group_json(const registry::GroupRecord& former) {
   const uint32_t target = std::max(registry::listed_voters(former), former.voters_to_regain);
   // With named members, the restored group would no longer be repaired.
   if (former.is_managed) {
-    return json::serialize(json::object{{"id", former.id.value}, {"target_voters", target}});
+    return {{"id", former.id.value}, {"target_voters", target}};
   }
   const std::vector<NodeId> voters = place(nodes_of(former, true), {});
   json::array members;
@@ -80,7 +79,7 @@ std::string Placer::group_json(const registry::GroupRecord& former) {
   }
   json::object group{{"id", former.id.value}, {"members", std::move(members)}};
   if (target > voters.size()) group["target_voters"] = target;
-  return json::serialize(group);
+  return group;
 }
 
 }  // namespace multiraft::backup

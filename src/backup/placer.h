@@ -4,12 +4,15 @@
 #include <cstddef>
 #include <map>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "multiraft/types.h"
 #include "placement/choice.h"
 #include "registry/view.h"
+
+namespace boost::json {
+class object;
+}
 
 namespace multiraft::backup {
 
@@ -24,7 +27,7 @@ class Placer {
   std::vector<NodeId> place(const std::vector<NodeId>& former, const std::vector<NodeId>& voters);
   /// The body of the request that creates the group. If there are too few nodes, it also has the
   /// number of voters that the group should regain.
-  std::string group_json(const registry::GroupRecord& former);
+  boost::json::object group_json(const registry::GroupRecord& former);
 
  private:
   placement::Topology topology_;

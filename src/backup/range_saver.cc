@@ -12,6 +12,8 @@ namespace {
 
 /// For a range that is unavailable, and for one whose boundaries are not the listed ones.
 constexpr int kRangeAttempts = 5;
+/// Together, the attempts outlast an election.
+constexpr int64_t kRangePauseNs = 1'500 * env::kMillisecond;
 constexpr int kRoundsMax = 100;
 constexpr const char* kNoRangeFound = "no range is found that holds the next key";
 
@@ -109,23 +111,25 @@ Result<bool> RangeSaver::fetch(const Task& task, Meter& meter, StateReader& read
                                std::optional<LockedKeys>& undecided) {
   GroupFetcher::Order order{task.range.group, task.name, task.range.voters, options_.snapshot,
                             &meter};
-  Result<bool> exists = fetcher_.fetch(order, reader);
-  const auto is_unavailable = [&] { return exists.status().code() == StatusCode::kUnavailable; };
-  if (!options_.snapshot.empty()) {
-    // A snapshot outlasts the failure of a node, so the range is worth waiting for.
-    for (int failures = 1; is_unavailable() && failures < kRangeAttempts; ++failures) {
-      MR_RETURN_IF_ERROR(clients_.pause(pause_after_ns(failures)));
-      exists = fetcher_.fetch(order, reader);
-    }
-    return exists;
-  }
-  if (!is_unavailable() || !options_.accepts_missing) return exists;
+  // A snapshot outlasts the failure of a node, so the range is worth waiting for.
+  client_api::Patience patience = clients_.patience();
+  patience.attempts_max = options_.snapshot.empty() ? 1 : kRangeAttempts;
+  patience.pause_min_ns = kRangePauseNs;
+  Result<bool> exists = false;
+  const client_api::MaybeFailure failure = retry(clients_.environment(), patience, [&] {
+    exists = fetcher_.fetch(order, reader);
+    return exists ? client_api::MaybeFailure() : exists.status();
+  });
+  if (!failure) return exists;
+  if (!options_.snapshot.empty() || !options_.accepts_missing ||
+      !client_api::is_temporary(*failure))
+    return failure->status();
   // A key stays locked while the range that decides about its transaction is down. A partial backup
   // must not lose the other keys of the range because of that.
   NodeClients::Route any_node(nodes_, NodeId());
   Result<LockedKeys> locked = ask_for_locks(any_node, order.group);
   if (!locked || locked->count == 0) return exists;
-  order.view = "locked=skip";
+  order.skips_locks = true;
   Result<bool> without_locks = fetcher_.fetch(order, reader);
   if (!without_locks) return exists;
   undecided = std::move(*locked);

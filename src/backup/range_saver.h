@@ -16,7 +16,7 @@ namespace multiraft::backup {
 class RangeSaver {
  public:
   struct Options {
-    std::string snapshot;  ///< Snapshot::parameter(). Empty: each range is saved as it is then.
+    std::string snapshot;  ///< Its id. Empty: each range is saved as it is then.
     size_t parallel = 1;
     bool accepts_missing = false;
     Progress progress;

@@ -5,9 +5,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "backup/answers.h"
 #include "backup/restore_journal.h"
-#include "responses/reader.h"
+#include "client/api/cluster.h"
 
 namespace multiraft::backup {
 
@@ -56,23 +55,19 @@ Status check_related(const std::string& name, const BackupOrigin& backup,
 }
 
 Result<ClusterHistory> ask_history(client::Client& client) {
-  const auto response = client.call({"GET", "/v1/cluster", {}, {}, {}});
-  if (!response) return response.status();
-  uint64_t id = 0;
-  if (response->status == 403 &&
-      absl::SimpleAtoi(std::string(response->field("Multiraft-Cluster")), &id)) {
-    return ClusterHistory{ClusterId(id), std::nullopt};
+  const auto cluster = send(client, client_api::get_cluster());
+  ClusterId id;
+  if (const client_api::MaybeFailure& failure = cluster.failure()) {
+    const bool is_hidden =
+        *failure && (*failure)->status == 403 &&
+        absl::SimpleAtoi(std::string((*failure)->field("Multiraft-Cluster")), &id.value);
+    if (!is_hidden) return cluster.status();
+    return ClusterHistory{id, std::nullopt};
   }
-  if (response->status != 200) return problem_of(*response);
-  const boost::json::value document = responses::parse_json(response->body);
-  id = responses::number_in(document, "id").value_or(0);
-  if (id == 0) return Status(StatusCode::kInternal, "the response is not a cluster");
-  ClusterHistory history{ClusterId(id)};
-  if (const boost::json::value* epoch = responses::find_field(document, "epoch")) {
-    if (std::string text = responses::text_in(*epoch, "id"); !text.empty()) {
-      history.epoch = std::move(text);
-    }
-  }
+  if (!absl::SimpleAtoi(cluster->id, &id.value) || !id)
+    return Status(StatusCode::kInternal, "the response is not a cluster");
+  ClusterHistory history{id};
+  if (cluster->epoch && !cluster->epoch->id.empty()) history.epoch = cluster->epoch->id;
   RestoreJournal journal(client);
   MR_RETURN_IF_ERROR(journal.read());
   history.restores = journal.restores();

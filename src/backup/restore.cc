@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 
 #include "backup/answers.h"
 #include "backup/cluster_clock.h"
@@ -13,10 +11,12 @@
 #include "backup/source_check.h"
 #include "base/range_groups.h"
 #include "base/span.h"
+#include "client/api/groups.h"
+#include "client/api/history.h"
+#include "client/api/placement.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
 #include "registry/types.h"
-#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
@@ -28,19 +28,12 @@ constexpr size_t kGroupsAtOnce = 100;
 
 /// False also if the cluster does not answer. Health then still reports the keys.
 bool keeps_keys_closed(client::Client& client, const std::vector<registry::RestoreSpan>& spans) {
-  client::Request once{"GET", "/v1/fences", {}, {}, {}};
-  once.retry = false;
-  const auto response = client.call(std::move(once));
-  if (!response || response->status != 200) return false;
-  const json::value document = responses::parse_json(response->body);
-  for (const json::value& each : responses::list_in(document, "fences")) {
-    const registry::FenceRecord fence{.start = responses::bytes_in(each, "start"),
-                                      .end = responses::bytes_in(each, "end"),
-                                      .holder = responses::text_in(each, "holder")};
-    const auto is_met = [&](const auto& span) { return fence.overlaps(span.start, span.end); };
-    if (fence.is_loss() && std::ranges::any_of(spans, is_met)) return true;
-  }
-  return false;
+  const auto listed = send(client, client_api::list_fences().once());
+  return std::ranges::any_of(listed->fences, [&](const responses::Fence& fence) {
+    const KeySpan keys{fence.span.start.value_or(""), fence.span.end.value_or("")};
+    const auto is_met = [&](const auto& span) { return span_of(span).overlaps(keys); };
+    return fence.holder == registry::kLossHolder && std::ranges::any_of(spans, is_met);
+  });
 }
 
 }  // namespace
@@ -48,7 +41,7 @@ bool keeps_keys_closed(client::Client& client, const std::vector<registry::Resto
 Restorer::Restorer(Clients& clients, Options options)
     : clients_(clients),
       direct_client_(clients.make()),
-      client_(*direct_client_, clients.environment(), kPatienceNs),
+      client_(*direct_client_, clients.environment(), clients.patience(kPatienceNs)),
       env_(clients.environment()),
       options_(std::move(options)) {}
 
@@ -109,7 +102,7 @@ bool Restorer::withdraw(const Status& failure) {
 Status Restorer::await_turn() {
   registry::RestoreRecord seen;
   env::MonotonicTime deadline = env_.clock().now();
-  for (;; wait_for(env_, kTurnPollNs)) {
+  for (;; (void)clients_.pause(kTurnPollNs)) {
     MR_RETURN_IF_ERROR(journal_.read());
     const registry::RestoreRecord* const other = journal_.unfinished();
     if (!is_part() || other == nullptr || other->is_full() || other->source == source_) break;
@@ -183,7 +176,7 @@ Status Restorer::check_obstacles(const registry::RegistryView& former) {
   for (const GroupId group : explicit_groups()) needs.groups[group] = 0;
   for (const auto& [group, settings] : stores_) needs.groups[group] = settings.port;
   if (!is_part() && former.ranges().size() > 0) needs.spans = {registry::RestoreSpan()};
-  for (const env::MonotonicTime began = env_.clock().now();; wait_for(env_, kTurnPollNs)) {
+  for (const env::MonotonicTime began = env_.clock().now();; (void)clients_.pause(kTurnPollNs)) {
     const Result<ClusterSurvey> cluster = survey_cluster(client_);
     if (!cluster) return cluster.status();
     const auto [refusal, patience_ns] = find_restore_obstacle(needs, *cluster);
@@ -265,7 +258,7 @@ Status Restorer::restore_all(const registry::RegistryView& former) {
   MR_RETURN_IF_ERROR(load_files());
   release_boundaries(former);
   if (former.placement_paused()) {
-    MR_RETURN_IF_ERROR(pause_placement());
+    MR_RETURN_IF_ERROR(apply(client_api::pause_placement(true).request));
     options_.warn("placement is paused, as it was when the backup was taken");
   }
   // After the keys, so that no client with a former token sees or changes a part of them.
@@ -395,7 +388,7 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   json::array groups;
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();
-    return create_listed_groups(json::serialize(std::exchange(groups, {})));
+    return create_listed_groups(std::exchange(groups, {}));
   };
   for (const GroupId id : explicit_groups()) {
     const registry::GroupRecord* group = former.group(id);
@@ -404,16 +397,18 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
     const Result<GroupKind> kind = is_part() ? ask_group_kind(client_, id) : GroupKind::kMissing;
     if (!kind) return kind.status();
     if (*kind != GroupKind::kMissing) continue;
-    groups.push_back(json::parse(placer.group_json(*group)));
+    groups.push_back(placer.group_json(*group));
     if (groups.size() == kGroupsAtOnce) MR_RETURN_IF_ERROR(create());
   }
   MR_RETURN_IF_ERROR(create());
   return create_stores(former, placer);
 }
 
-Status Restorer::create_listed_groups(std::string list_json) {
+Status Restorer::create_listed_groups(const json::value& groups) {
+  MR_RETURN_IF_ERROR(journal_.advance({}));
   // The response comes before the client gives up; leaders may come later.
-  const auto response = send("/v1/groups?wait=500ms", std::move(list_json), "POST");
+  const auto response =
+      client_.call(client_api::create_group(groups).with_parameter("wait", "500ms").request);
   if (!response) return response.status();
   const auto refusals = refused_groups(*response);
   if (!refusals) return refusals.status();
@@ -426,21 +421,13 @@ Status Restorer::create_listed_groups(std::string list_json) {
   return Status::ok();
 }
 
-Result<client::Response> Restorer::send(std::string target, std::string body, std::string method,
-                                        std::vector<client::Field> fields) {
+Status Restorer::apply(client::Request request) {
   // This fails if another run has taken over, so that a run that was suspended for a long time does
   // not bring back the users and rules that were removed since.
   MR_RETURN_IF_ERROR(journal_.advance({}));
-  return client_.call({std::move(method), std::move(target), std::move(fields), std::move(body),
-                       "application/json"});
-}
-
-Status Restorer::call(std::string target, std::string body, std::string method,
-                      std::vector<client::Field> fields) {
-  const auto response =
-      send(std::move(target), std::move(body), std::move(method), std::move(fields));
+  const client_api::Failure response = client_.call(std::move(request));
   if (!response) return response.status();
-  return response->status / 100 == 2 ? Status::ok() : problem_of(*response);
+  return response->status / 100 == 2 ? Status::ok() : client_api::status_of(response);
 }
 
 }  // namespace multiraft::backup

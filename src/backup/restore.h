@@ -22,11 +22,11 @@
 #include "backup/relation.h"
 #include "backup/restore_journal.h"
 #include "backup/restore_permissions.h"
-#include "backup/retrying_client.h"
 #include "backup/source.h"
 #include "backup/source_check.h"
 #include "backup/state_reader.h"
 #include "backup/store_snapshot.h"
+#include "client/api/retry.h"
 #include "env/env.h"
 #include "kv/command.h"
 #include "kv/record.h"
@@ -125,11 +125,10 @@ class Restorer {
   Status restore_all(const registry::RegistryView& former);
   Status prepare_ranges(const registry::RegistryView& former);
   Status await_balance();
-  Status pause_placement();
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
-  Status create_listed_groups(std::string list_json);
+  Status create_listed_groups(const boost::json::value& groups);
   /// Makes the groups close the keys of this restore. It may raise floor_.
   Status close_groups(const registry::RegistryView& former);
   Status set_rules(const std::vector<placement::Rule>& rules);
@@ -178,16 +177,13 @@ class Restorer {
   Status check_whole(GroupId store, const registry::StoreRecord& record) const;
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
-  Result<client::Response> send(std::string target, std::string body, std::string method,
-                                std::vector<client::Field> fields = {});
-  /// Like send(), for requests whose HTTP status is their whole result.
-  Status call(std::string target, std::string body, std::string method = "POST",
-              std::vector<client::Field> fields = {});
+  /// Sends a change whose HTTP status is its whole result.
+  Status apply(client::Request request);
   uint64_t now_ms() const;
 
   Clients& clients_;
   const std::unique_ptr<client::Client> direct_client_;
-  RetryingClient client_;
+  client_api::RetryingClient client_;
   env::Environment& env_;
   const Options options_;
   Archive archive_;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "backup/answers.h"
 #include "base/assert.h"
+#include "client/api/backups.h"
 #include "kv/command.h"
 
 namespace multiraft::backup {
@@ -12,7 +12,6 @@ namespace {
 
 using Action = registry::UpdateRestore::Action;
 
-constexpr const char* kRestoresPath = "/v1/restores";
 static_assert(registry::kRestoreRunMax < kv::kLoadFloorMax.value, "the seal needs a higher floor");
 
 /// The record has no field for the edition, so the number of each run keeps some bits of it. That
@@ -33,10 +32,9 @@ bool has_edition(const registry::RestoreRecord& restore, uint64_t edition) {
 }
 
 Status RestoreJournal::read() {
-  const auto response = client_.call({"GET", kRestoresPath, {}, {}, {}});
-  if (!response) return response.status();
-  if (response->status != 200) return problem_of(*response);
-  Result<registry::Restores> history = parse_restores(response->body);
+  const auto listed = send(client_, client_api::list_restores());
+  if (!listed) return listed.status();
+  Result<registry::Restores> history = restores_from(*listed);
   if (!history) return history.status();
   restores_ = std::move(*history);
   adopted_run_ = 0;
@@ -104,13 +102,13 @@ Status RestoreJournal::withdraw() {
 
 Status RestoreJournal::record(const registry::UpdateRestore& update) {
   const auto response =
-      client_.call({"POST", kRestoresPath, {}, restore_update_json(update), "application/json"});
+      client_.call(client_api::update_restore(restore_update_json(update)).request);
   if (!response) return response.status();
   if (response->status == 413) {
     return {StatusCode::kInvalidArgument,
             "too many groups and ranges are chosen: restore them with several commands"};
   }
-  return response->status == 204 ? Status::ok() : problem_of(*response);
+  return response->status == 204 ? Status::ok() : client_api::status_of(response);
 }
 
 }  // namespace multiraft::backup

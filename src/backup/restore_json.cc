@@ -4,12 +4,15 @@
 
 #include <absl/strings/numbers.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "base/base64.h"
+#include "responses/restores.h"
+#include "responses/writer.h"
 
 namespace multiraft::backup {
 namespace {
@@ -81,41 +84,6 @@ Status take_word(json::object& object, const char* name, const Names& words, Enu
   return wrong_field(name, allowed);
 }
 
-/// The fields that a record and an update have in common.
-template <class T>
-Status take_shared_fields(json::object& object, T& out) {
-  if (!object.contains("run")) return wrong_field("run", "is missing");
-  MR_RETURN_IF_ERROR(take_field(object, "run", out.run));
-  MR_RETURN_IF_ERROR(take_field(object, "cluster", out.source.cluster.value));
-  MR_RETURN_IF_ERROR(take_field(object, "taken_unix_ms", out.source.taken_ms));
-  MR_RETURN_IF_ERROR(take_field(object, "part", out.source.part));
-  MR_RETURN_IF_ERROR(take_field(object, "groups", out.scope.groups));
-  MR_RETURN_IF_ERROR(take_field(object, "spans", out.scope.spans));
-  MR_RETURN_IF_ERROR(take_field(object, "files", out.files));
-  MR_RETURN_IF_ERROR(take_field(object, "files_done", out.position.file));
-  return take_field(object, "rows_done", out.position.row);
-}
-
-template <class T>
-json::object shared_fields(const T& in) {
-  json::array groups;
-  for (const GroupId group : in.scope.groups) groups.emplace_back(to_string(group));
-  json::array spans;
-  for (const registry::RestoreSpan& span : in.scope.spans) {
-    spans.push_back(json::object{{"start_base64", encode_base64(span.start)},
-                                 {"end_base64", encode_base64(span.end)}});
-  }
-  return {{"run", std::to_string(in.run)},
-          {"cluster", to_string(in.source.cluster)},
-          {"taken_unix_ms", in.source.taken_ms},
-          {"part", std::to_string(in.source.part)},
-          {"groups", std::move(groups)},
-          {"spans", std::move(spans)},
-          {"files", in.files},
-          {"files_done", in.position.file},
-          {"rows_done", in.position.row}};
-}
-
 Status parse_object(std::string_view body, json::object& out) {
   boost::system::error_code error;
   json::value document = json::parse({body.data(), body.size()}, error);
@@ -129,41 +97,72 @@ Status parse_object(std::string_view body, json::object& out) {
 }  // namespace
 
 std::string restores_json(const registry::Restores& restores) {
-  json::array list;
+  responses::Restores shown{.recorded = true};
   for (const registry::RestoreRecord& restore : restores) {
-    json::object object = shared_fields(restore);
-    object["state"] = kStateNames[static_cast<size_t>(restore.state)];
-    object["kind"] = restore.is_full() ? "full" : "partial";
     const absl::Time taken = absl::FromUnixMillis(static_cast<int64_t>(restore.source.taken_ms));
-    object["taken"] = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", taken, absl::UTCTimeZone());
-    object["started_unix_ms"] = restore.started_ms;
-    list.push_back(std::move(object));
+    shown.restores.push_back(
+        {.run = restore.run,
+         .cluster = restore.source.cluster.value,
+         .taken_unix_ms = restore.source.taken_ms,
+         .part = restore.source.part,
+         .groups = responses::numbers_of(restore.scope.groups),
+         .files = restore.files,
+         .files_done = restore.position.file,
+         .rows_done = restore.position.row,
+         .state = kStateNames[static_cast<size_t>(restore.state)],
+         .kind = restore.is_full() ? "full" : "partial",
+         .taken = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", taken, absl::UTCTimeZone()),
+         .started_unix_ms = restore.started_ms});
+    for (const registry::RestoreSpan& span : restore.scope.spans) {
+      shown.restores.back().spans.push_back({encode_base64(span.start), encode_base64(span.end)});
+    }
   }
-  return json::serialize(json::object{{"recorded", true}, {"restores", std::move(list)}});
+  return responses::json_text(shown);
 }
 
-Result<registry::Restores> parse_restores(std::string_view body) {
-  json::object document;
-  MR_RETURN_IF_ERROR(parse_object(body, document));
-  if (!document["restores"].is_array()) {
-    return Status(StatusCode::kInvalidArgument, "the response is not a list of restores");
-  }
+Result<registry::Restores> restores_from(const responses::Restores& shown) {
+  const Status malformed(StatusCode::kInternal, "the response is not a valid list of restores");
   registry::Restores restores;
-  for (json::value& item : document["restores"].get_array()) {
-    if (!item.is_object()) return wrong_field("restores", "must contain objects");
+  for (const responses::Restore& each : shown.restores) {
+    const auto state = std::ranges::find(kStateNames, each.state);
+    if (state == kStateNames.end()) return malformed;
     registry::RestoreRecord& restore = restores.emplace_back();
-    MR_RETURN_IF_ERROR(take_word(item.get_object(), "state", kStateNames, restore.state));
-    MR_RETURN_IF_ERROR(take_field(item.get_object(), "started_unix_ms", restore.started_ms));
-    MR_RETURN_IF_ERROR(take_shared_fields(item.get_object(), restore));
+    restore.state = static_cast<registry::RestoreState>(state - kStateNames.begin());
+    restore.run = each.run;
+    restore.source = {ClusterId(each.cluster), each.taken_unix_ms, each.part};
+    restore.files = each.files;
+    restore.position = {each.files_done, each.rows_done};
+    restore.started_ms = each.started_unix_ms;
+    for (const uint64_t group : each.groups) restore.scope.groups.emplace_back(group);
+    for (const responses::RestoredSpan& span : each.spans) {
+      std::optional<std::string> start = decode_lenient_base64(span.start_base64);
+      std::optional<std::string> end = decode_lenient_base64(span.end_base64);
+      if (!start || !end) return malformed;
+      restore.scope.spans.push_back({std::move(*start), std::move(*end)});
+    }
   }
   return restores;
 }
 
 std::string restore_update_json(const registry::UpdateRestore& update) {
-  json::object object = shared_fields(update);
-  object["action"] = kActionNames[static_cast<size_t>(update.action)];
-  object["previous_run"] = std::to_string(update.previous_run);
-  return json::serialize(object);
+  json::array groups;
+  for (const GroupId group : update.scope.groups) groups.emplace_back(to_string(group));
+  json::array spans;
+  for (const registry::RestoreSpan& span : update.scope.spans) {
+    spans.push_back(json::object{{"start_base64", encode_base64(span.start)},
+                                 {"end_base64", encode_base64(span.end)}});
+  }
+  return json::serialize(json::object{{"run", std::to_string(update.run)},
+                                      {"cluster", to_string(update.source.cluster)},
+                                      {"taken_unix_ms", update.source.taken_ms},
+                                      {"part", std::to_string(update.source.part)},
+                                      {"groups", std::move(groups)},
+                                      {"spans", std::move(spans)},
+                                      {"files", update.files},
+                                      {"files_done", update.position.file},
+                                      {"rows_done", update.position.row},
+                                      {"action", kActionNames[static_cast<size_t>(update.action)]},
+                                      {"previous_run", std::to_string(update.previous_run)}});
 }
 
 Result<registry::UpdateRestore> parse_restore_update(std::string_view body) {
@@ -172,7 +171,16 @@ Result<registry::UpdateRestore> parse_restore_update(std::string_view body) {
   registry::UpdateRestore update;
   MR_RETURN_IF_ERROR(take_word(object, "action", kActionNames, update.action));
   MR_RETURN_IF_ERROR(take_field(object, "previous_run", update.previous_run));
-  MR_RETURN_IF_ERROR(take_shared_fields(object, update));
+  if (!object.contains("run")) return wrong_field("run", "is missing");
+  MR_RETURN_IF_ERROR(take_field(object, "run", update.run));
+  MR_RETURN_IF_ERROR(take_field(object, "cluster", update.source.cluster.value));
+  MR_RETURN_IF_ERROR(take_field(object, "taken_unix_ms", update.source.taken_ms));
+  MR_RETURN_IF_ERROR(take_field(object, "part", update.source.part));
+  MR_RETURN_IF_ERROR(take_field(object, "groups", update.scope.groups));
+  MR_RETURN_IF_ERROR(take_field(object, "spans", update.scope.spans));
+  MR_RETURN_IF_ERROR(take_field(object, "files", update.files));
+  MR_RETURN_IF_ERROR(take_field(object, "files_done", update.position.file));
+  MR_RETURN_IF_ERROR(take_field(object, "rows_done", update.position.row));
   if (object.empty()) return update;
   return wrong_field(std::string(object.begin()->key()), "is not a known field");
 }

@@ -7,11 +7,15 @@
 #include "multiraft/status.h"
 #include "registry/restore.h"
 
+namespace multiraft::responses {
+struct Restores;
+}
+
 namespace multiraft::backup {
 
 std::string restores_json(const registry::Restores& restores);
-/// Ignores unknown fields, because a later release may add some.
-Result<registry::Restores> parse_restores(std::string_view body);
+/// Fails if a record could be misunderstood, as one with an unknown state.
+Result<registry::Restores> restores_from(const responses::Restores& shown);
 
 std::string restore_update_json(const registry::UpdateRestore& update);
 /// kInvalidArgument names the field that is wrong or unknown.

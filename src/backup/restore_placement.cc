@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <map>
 
 #include "backup/answers.h"
@@ -11,6 +10,8 @@
 #include "backup/restore.h"
 #include "base/base64.h"
 #include "base/typed_text.h"
+#include "client/api/groups.h"
+#include "client/api/placement.h"
 #include "registry/types.h"
 
 namespace multiraft::backup {
@@ -65,7 +66,7 @@ Status Restorer::prepare_ranges(const registry::RegistryView& former) {
 /// and lets them spread, because placement is paused while they fill. Rules or a balance that this
 /// cluster cannot meet do not stop the restore.
 Status Restorer::await_balance() {
-  for (BalanceWait wait(env_.clock().now());; wait_for(env_, kPlacementPollNs)) {
+  for (BalanceWait wait(env_.clock().now());; (void)clients_.pause(kPlacementPollNs)) {
     const auto placement = ask_placement(client_);
     if (!placement) return placement.status();
     const BalanceWait::Verdict verdict = wait.observe(*placement, env_.clock().now());
@@ -76,10 +77,6 @@ Status Restorer::await_balance() {
     if (verdict != BalanceWait::Verdict::kWait) return Status::ok();
     options_.progress("waiting for placement to spread the empty ranges: " + wait.describe());
   }
-}
-
-Status Restorer::pause_placement() {
-  return call("/v1/placement", json::serialize(json::object{{"paused", true}}), "PUT");
 }
 
 /// Beforehand, so that each range gets its part at once.
@@ -104,7 +101,7 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
                         std::to_string(former.ranges().size() - 1) + " boundaries");
       json::object body{{"keys_base64", std::move(keys)}};
       if (seconds > 0) body["sticky_seconds"] = seconds;
-      MR_RETURN_IF_ERROR(call("/v1/ranges/split", json::serialize(body)));
+      MR_RETURN_IF_ERROR(apply(client_api::split_ranges(body).request));
     }
   }
   return Status::ok();
@@ -119,8 +116,8 @@ void Restorer::release_boundaries(const registry::RegistryView& former) {
     batches.back().emplace_back(encode_base64(range.start));
   });
   for (json::array& keys : batches) {
-    const Status released =
-        call("/v1/ranges/release", json::serialize(json::object{{"keys_base64", std::move(keys)}}));
+    const Status released = apply(
+        client_api::release_boundaries(json::object{{"keys_base64", std::move(keys)}}).request);
     if (released) continue;
     // The keys are complete, so this is no reason to fail the restore.
     return options_.warn(
@@ -149,7 +146,7 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
           "rule " + rule.id +
           " is restored without these labels, which no node can have:" + labels.dropped());
     }
-    MR_RETURN_IF_ERROR(call("/v1/placement/rules/" + rule.id, json::serialize(body), "PUT"));
+    MR_RETURN_IF_ERROR(apply(client_api::put_rule(rule.id, body).request));
   }
   return Status::ok();
 }

@@ -4,10 +4,10 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
-#include <boost/json/serialize.hpp>
 
 #include "backup/answers.h"
 #include "backup/restore.h"
+#include "client/api/groups.h"
 #include "etcd/mvcc/rows.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
@@ -34,19 +34,20 @@ boost::json::object closed_store_json(const registry::StoreSettings& settings) {
           {"restoring", true}};
 }
 
-std::string new_store_json(GroupId group, boost::json::value members, boost::json::object store) {
-  return boost::json::serialize(boost::json::object{
-      {"id", group.value}, {"members", std::move(members)}, {"etcd", std::move(store)}});
+/// The response comes before the client gives up; the leader may come later.
+client::Request store_creation(boost::json::object group, boost::json::object store) {
+  group["etcd"] = std::move(store);
+  return client_api::create_group(group).with_parameter("wait", "500ms").request;
 }
 
-/// The answer comes before the client gives up; the leader may come later.
-constexpr const char* kNewStoreTarget = "/v1/groups?wait=500ms";
+client::Request store_change(GroupId store, const boost::json::object& settings) {
+  return client_api::change_group(to_string(store), boost::json::object{{"etcd", settings}})
+      .request;
+}
 
-bool lacks_client_ca(RetryingClient& cluster, GroupId store) {
-  const auto response = cluster.call({"GET", "/v1/groups/" + to_string(store), {}, {}, {}});
-  return response && response->status == 200 &&
-         response->body.find("\"etcd\":") != std::string::npos &&
-         response->body.find("\"client_ca\":") == std::string::npos;
+bool lacks_client_ca(client::Client& cluster, GroupId store) {
+  const auto group = send(cluster, client_api::get_group(to_string(store)));
+  return group->etcd && !group->etcd->client_ca;
 }
 
 /// The number and the checksum of the first rows of a store.
@@ -67,13 +68,13 @@ RecordSink digesting_sink(RowDigest& digest, uint64_t rows_max) {
 Status read_store(client::Client& client, GroupId store, RecordSink sink) {
   StateReader store_reader(std::move(sink));
   Status received;
-  const std::string target = "/v1/groups/" + to_string(store) + "/backup?forward=1";
-  const auto response = client.call({"GET", target, {}, {}, {}}, [&](std::string_view bytes) {
+  const auto call = client_api::download_group(to_string(store)).with_parameter("forward", "1");
+  const auto response = client.call(call.request, [&](std::string_view bytes) {
     received = store_reader.append(bytes);
     return received.is_ok();
   });
   if (!response) return response.status();
-  if (response->status != 200) return problem_of(*response);
+  if (response->status != 200) return client_api::status_of(response);
   if (!received) return received;
   return store_reader.finish();
 }
@@ -140,11 +141,11 @@ Status incomplete_store(const std::string& name) {
 }
 
 /// A store that was created again or recovered during the load may lack rows that it acknowledged.
-Status check_same_store(client::Client& client, GroupId store, uint64_t first_epoch) {
-  const Result<uint64_t> epoch = ask_restore_epoch(client, store);
+Status check_same_store(client::Client& client, GroupId store, const std::string& first_epoch) {
+  const Result<std::string> epoch = ask_restore_epoch(client, store);
   if (!epoch) return epoch.status();
   // A store that another command has completed reports no epoch.
-  if (first_epoch == 0 || *epoch == 0 || *epoch == first_epoch) return Status::ok();
+  if (first_epoch.empty() || epoch->empty() || *epoch == first_epoch) return Status::ok();
   return {StatusCode::kConflict,
           "store " + to_string(store) +
               " was created again or recovered during this restore, so it stays closed. Unless "
@@ -243,9 +244,8 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
     const Result<GroupKind> kind = ask_group_kind(client_, id);
     if (!kind) return kind.status();
     if (group == nullptr || *kind != GroupKind::kMissing) continue;
-    boost::json::value request = boost::json::parse(placer.group_json(*group));
-    request.as_object()["etcd"] = closed_store_json(settings);
-    MR_RETURN_IF_ERROR(call(kNewStoreTarget, boost::json::serialize(request)));
+    MR_RETURN_IF_ERROR(
+        apply(store_creation(placer.group_json(*group), closed_store_json(settings))));
   }
   return Status::ok();
 }
@@ -256,9 +256,7 @@ Status Restorer::open_store(GroupId store) {
   if (is_resumed() &&
       (options_.permissions.omits_users || client_ca != saved_access_.client_cas.at(store)) &&
       !lacks_client_ca(client_, store)) {
-    const boost::json::object change{{"etcd", boost::json::object{{"client_ca", client_ca}}}};
-    MR_RETURN_IF_ERROR(
-        call("/v1/groups/" + to_string(store), boost::json::serialize(change), "PATCH"));
+    MR_RETURN_IF_ERROR(apply(store_change(store, {{"client_ca", client_ca}})));
   }
   if (!client_ca.empty() && lacks_client_ca(client_, store)) {
     options_.warn("store " + to_string(store) +
@@ -267,7 +265,7 @@ Status Restorer::open_store(GroupId store) {
                   "set " +
                   to_string(store) + " --client-ca FILE");
   }
-  return call("/v1/groups/" + to_string(store), R"({"etcd":{"restoring":false}})", "PATCH");
+  return apply(store_change(store, {{"restoring", false}}));
 }
 
 Status Restorer::run(const StoreFile& file) {
@@ -316,9 +314,9 @@ Status Restorer::run(const StoreFile& file) {
   const std::string client_ca(store["client_ca"].as_string());
   boost::json::array voters;
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
-  MR_RETURN_IF_ERROR(
-      call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
-  const Result<uint64_t> epoch = ask_restore_epoch(client_, file.group);
+  MR_RETURN_IF_ERROR(apply(store_creation(
+      {{"id", file.group.value}, {"members", std::move(voters)}}, std::move(store))));
+  const Result<std::string> epoch = ask_restore_epoch(client_, file.group);
   if (!epoch) return epoch.status();
   stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;

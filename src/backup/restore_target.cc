@@ -5,29 +5,27 @@
 #include <utility>
 
 #include "backup/answers.h"
-#include "backup/failure.h"
-#include "backup/key_span.h"
 #include "backup/relation.h"
 #include "backup/restore.h"
 #include "backup/restore_obstacles.h"
 #include "base/range_groups.h"
+#include "client/api/history.h"
+#include "client/api/keys.h"
+#include "client/api/streams.h"
 #include "registry/fence.h"
 #include "registry/types.h"
-#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
 
 /// The parts of the span that no fence around lost keys covers.
 Result<std::vector<KeySpan>> ask_spans_not_lost(client::Client& client, KeySpan rest) {
-  const auto response = client.call({"GET", "/v1/fences", {}, {}, {}});
-  if (!response) return response.status();
-  if (response->status != 200) return problem_of(*response);
-  const boost::json::value document = responses::parse_json(response->body);
+  const auto listed = send(client, client_api::list_fences());
+  if (!listed) return listed.status();
   std::map<std::string, std::string> lost;
-  for (const boost::json::value& fence : responses::list_in(document, "fences")) {
-    if (responses::text_in(fence, "holder") != registry::kLossHolder) continue;
-    lost[responses::bytes_in(fence, "start")] = responses::bytes_in(fence, "end");
+  for (const responses::Fence& fence : listed->fences) {
+    if (fence.holder != registry::kLossHolder) continue;
+    lost[fence.span.start.value_or("")] = fence.span.end.value_or("");
   }
   std::vector<KeySpan> parts;
   for (const auto& [start, end] : lost) {
@@ -43,45 +41,38 @@ Result<std::vector<KeySpan>> ask_spans_not_lost(client::Client& client, KeySpan 
 /// `group` is 0 for the sharded keyspace. Counting the keys would take long in a large cluster.
 /// `direct` does not retry, and so sees keys that stay closed until this restore opens them.
 Result<bool> ask_has_keys(client::Client& client, client::Client& direct, GroupId group,
-                          const registry::RestoreSpan& span = {}, bool may_be_lost = true) {
-  std::string target =
-      (group ? "/v1/groups/" + to_string(group) : "/v1") + "/kv?keys_only=true&limit=1";
-  if (!span.end.empty()) target += "&" + key_parameter("end", span.end);
-  for (std::string from = span.start.empty() ? "" : "&" + key_parameter("start", span.start);;) {
-    client::Request once{"GET", target + from, {}, {}, {}};
-    once.retry = false;
-    auto response = direct.call(std::move(once));
-    if (may_be_lost && has_code(response, "fenced")) {
-      const auto parts = ask_spans_not_lost(client, {span.start, span.end});
+                          Span span = {}, bool may_be_lost = true) {
+  for (std::string token;;) {
+    // The token replaces the start, because three long keys would not fit into a request line.
+    const auto scan = [&] {
+      return within({token.empty() ? span.start : "", span.end},
+                    client_api::scan_keys(group ? to_string(group) : "")
+                        .with_parameter("keys_only", "true")
+                        .with_parameter("limit", "1"))
+          .with_parameter("page_token", token);
+    };
+    auto page = send(direct, scan().once());
+    if (!page && may_be_lost && client_api::has_code(*page.failure(), "fenced")) {
+      const auto parts = ask_spans_not_lost(client, span.owned());
       if (!parts) return parts.status();
       for (const KeySpan& part : *parts) {
-        Result<bool> has_keys = ask_has_keys(client, direct, group, {part.start, part.end}, false);
+        Result<bool> has_keys = ask_has_keys(client, direct, group, part, false);
         if (!has_keys || *has_keys) return has_keys;
       }
       return false;
     }
-    if (has_code(response, "restoring")) {
+    if (!page && client_api::has_code(*page.failure(), "restoring")) {
       RestoreJournal journal(client);
       MR_RETURN_IF_ERROR(journal.read());
       if (journal.has_adopted()) return true;
     }
-    if (!response || response->status != 200) {
-      response = client.call({"GET", target + from, {}, {}, {}});
-    }
-    if (!response) return response.status();
-    if (response->status != 200) {
-      Status problem = problem_of(*response);
-      if (problem.code() == StatusCode::kNotFound) return false;
-      return problem;
-    }
-    const boost::json::value page = responses::parse_json(response->body);
-    if (responses::find_field(page, "items") == nullptr) {
-      return Status(StatusCode::kInternal, "the response is not a list of keys");
-    }
-    if (!responses::list_in(page, "items").empty()) return true;
-    const std::string next = responses::text_in(page, "next_page_token");
-    if (next.empty()) return false;
-    from = "&page_token=" + next;
+    if (!page) page = send(client, scan());
+    if (page.status().code() == StatusCode::kNotFound) return false;
+    if (!page) return page.status();
+    if (!page->items) return Status(StatusCode::kInternal, "the response is not a list of keys");
+    if (!page->items->empty()) return true;
+    token = page->next_page_token.value_or("");
+    if (token.empty()) return false;
   }
 }
 
@@ -124,7 +115,7 @@ Result<std::string> Restorer::find_keys_of_part() {
   for (const GroupId group : explicit_groups()) parts.emplace_back(group, registry::RestoreSpan());
   for (const registry::RestoreSpan& keys : scope_.spans) parts.emplace_back(GroupId(), keys);
   for (const auto& [group, keys] : parts) {
-    const Result<bool> has_keys = ask_has_keys(client_, *direct_client_, group, keys);
+    const Result<bool> has_keys = ask_has_keys(client_, *direct_client_, group, span_of(keys));
     if (!has_keys) return has_keys.status();
     if (*has_keys) return name_of_keyspace(group) + " already has keys where the backup would go";
   }

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <set>
 #include <utility>
 
@@ -16,7 +15,9 @@
 #include "base/base64.h"
 #include "base/feature.h"
 #include "base/returned_rights.h"
-#include "responses/reader.h"
+#include "client/api/access.h"
+#include "client/api/backups.h"
+#include "client/api/groups.h"
 
 namespace multiraft::backup {
 namespace {
@@ -24,7 +25,7 @@ namespace {
 /// A message names no more than so many users or credentials.
 constexpr size_t kNamedItemsMax = 20;
 
-std::string user_body(const std::vector<auth::Grant>& given) {
+boost::json::object user_body(const std::vector<auth::Grant>& given) {
   boost::json::array grants;
   for (const auth::Grant& grant : given) {
     boost::json::object object{{"role", std::string(auth::name_of(grant.role))}};
@@ -34,10 +35,10 @@ std::string user_body(const std::vector<auth::Grant>& given) {
     }
     grants.push_back(std::move(object));
   }
-  return boost::json::serialize(boost::json::object{{"grants", std::move(grants)}});
+  return {{"grants", std::move(grants)}};
 }
 
-std::string token_body(const auth::Token& token) {
+boost::json::object token_body(const auth::Token& token) {
   const auto text_of = [](uint64_t unix_ms) {
     return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ",
                             absl::FromUnixMillis(static_cast<int64_t>(unix_ms)),
@@ -46,44 +47,31 @@ std::string token_body(const auth::Token& token) {
   boost::json::object body{{"sha256", auth::to_hex(token.hash)},
                            {"created_at", text_of(token.created_ms)}};
   if (token.expires_ms != 0) body["expires_at"] = text_of(token.expires_ms);
-  return boost::json::serialize(body);
+  return body;
 }
 
-bool is_secure(RetryingClient& cluster) {
-  const auto response = cluster.call({"GET", "/v1/auth/whoami", {}, {}, {}});
-  return response && response->status == 200 &&
-         response->body.find("\"security\":\"off\"") == std::string::npos;
-}
-
-/// The response must be an object with the list `name`.
-Result<boost::json::value> ask_for_list(client::Client& cluster, std::string path,
-                                        const std::string& name) {
-  const auto response = cluster.call({"GET", std::move(path), {}, {}, {}});
-  if (!response) return response.status();
-  if (response->status != 200) return problem_of(*response);
-  boost::json::value document = responses::parse_json(response->body);
-  if (responses::find_field(document, name) != nullptr) return document;
-  return Status(StatusCode::kInternal, "the response is not a list of " + name);
+bool is_secure(client::Client& cluster) {
+  const auto identity = send(cluster, client_api::get_identity());
+  return identity && identity->security != "off";
 }
 
 /// An unknown role counts as the highest, so that its user is taken for the cluster's own.
-auth::Grant listed_grant(const boost::json::value& item) {
-  auth::Grant grant{
-      auth::role_named(responses::text_in(item, "role")).value_or(auth::Role::kAdmin)};
+auth::Grant listed_grant(const responses::Grant& item) {
+  auth::Grant grant{auth::role_named(item.role).value_or(auth::Role::kAdmin)};
   if (!auth::is_for_keys(grant.role)) return grant;
-  const std::string group = responses::text_in(item, "group");
+  const std::string group = item.group.value_or("");
   grant.scope = absl::SimpleAtoi(group, &grant.group.value) ? auth::Scope::kGroup
                 : group == "sharded"                        ? auth::Scope::kSharded
                                                             : auth::Scope::kAll;
-  grant.prefix = responses::bytes_in(item, "prefix");
+  grant.prefix = item.prefix.value_or("");
   return grant;
 }
 
 Status ask_token_ids(client::Client& cluster, const std::string& user, std::set<uint64_t>& ids) {
-  const auto listed = ask_for_list(cluster, "/v1/auth/users/" + user + "/tokens", "tokens");
+  const auto listed = send(cluster, client_api::list_tokens(user));
   if (!listed) return listed.status();
-  for (const boost::json::value& token : responses::list_in(*listed, "tokens")) {
-    ids.insert(auth::parse_id(responses::text_in(token, "id")).value_or(0));
+  for (const responses::Token& token : listed->tokens) {
+    ids.insert(auth::parse_id(token.id).value_or(0));
   }
   return Status::ok();
 }
@@ -169,18 +157,17 @@ Status Restorer::plan_access(const registry::RegistryView& former) {
 Status Restorer::plan_revocations() {
   revocations_.clear();
   if (access_.revoked.empty() && access_.pending.empty()) return Status::ok();
-  const auto listed = ask_for_list(client_, "/v1/auth/revocations", "revocations");
+  const auto listed = send(client_, client_api::list_revocations());
   if (!listed) return listed.status();
   std::set<std::string> present;
-  for (const boost::json::value& each : responses::list_in(*listed, "revocations")) {
-    present.insert(responses::text_in(each, "fingerprint"));
+  for (const responses::Revocation& each : listed->revocations) {
+    present.insert(each.fingerprint);
   }
-  for (const boost::json::value& node : responses::list_in(*listed, "nodes")) {
-    const std::string key = responses::text_in(node, "fingerprint");
+  for (const responses::NodeCertificate& node : listed->nodes) {
+    const std::string key = node.fingerprint.value.value_or("");
     if (std::ranges::count(access_.revoked, key, &registry::Revocation::fingerprint) > 0) {
       return {StatusCode::kConflict,
-              "node " + std::to_string(responses::number_in(node, "id").value_or(0)) +
-                  " uses the key " + key +
+              "node " + std::to_string(node.id) + " uses the key " + key +
                   ", which the saved cluster has revoked. Nothing was changed. Give the node a new "
                   "key and certificate, and run the command again"};
     }
@@ -220,9 +207,9 @@ void Restorer::announce_access() {
 
 Status Restorer::restore_revocations() {
   for (const registry::Revocation& each : revocations_) {
-    const Status revoked =
-        call("/v1/auth/revocations/" + each.fingerprint,
-             boost::json::serialize(boost::json::object{{"note", each.note}}), "PUT");
+    const Status revoked = apply(
+        client_api::revoke_certificate(each.fingerprint, boost::json::object{{"note", each.note}})
+            .request);
     if (!revoked) {
       return {revoked.code(),
               "cannot revoke the key " + each.fingerprint + " again: " + revoked.message()};
@@ -232,13 +219,13 @@ Status Restorer::restore_revocations() {
 }
 
 Result<Restorer::PresentUsers> Restorer::ask_users() {
-  const auto listed = ask_for_list(client_, "/v1/auth/users", "users");
+  const auto listed = send(client_, client_api::list_users());
   if (!listed) return listed.status();
   PresentUsers users;
-  for (const boost::json::value& item : responses::list_in(*listed, "users")) {
-    PresentUser& user = users[responses::text_in(item, "name")];
-    user.etag = responses::text_in(item, "etag");
-    for (const boost::json::value& grant : responses::list_in(item, "grants")) {
+  for (const responses::User& item : listed->users) {
+    PresentUser& user = users[item.name];
+    user.etag = item.etag;
+    for (const responses::Grant& grant : item.grants) {
       user.grants.push_back(listed_grant(grant));
     }
   }
@@ -251,11 +238,11 @@ Status Restorer::drop_orphaned_grants(const registry::RegistryView& former) {
   for (auth::User& user : access_.users) {
     for (const auth::Grant& grant : user.grants) {
       if (grant.scope != auth::Scope::kGroup || is_restored.contains(grant.group)) continue;
-      const auto group = client_.call({"GET", "/v1/groups/" + to_string(grant.group), {}, {}, {}});
-      if (!group) return group.status();
-      if (group->status != 200 && group->status != 404) return problem_of(*group);
+      const Result<GroupKind> kind = ask_group_kind(client_, grant.group);
+      if (!kind) return kind.status();
       // If only the cluster has the group, the grant was meant for another one with its number.
-      is_restored[grant.group] = group->status == 200 && former.group(grant.group) != nullptr;
+      is_restored[grant.group] =
+          *kind != GroupKind::kMissing && former.group(grant.group) != nullptr;
     }
     const auto is_orphaned = [&is_restored](const auth::Grant& grant) {
       return grant.scope == auth::Scope::kGroup && !is_restored.at(grant.group);
@@ -292,7 +279,7 @@ Status Restorer::restore_users(const registry::RegistryView& former) {
                                                                : UserProgress::kDone;
     const UserChange change = plan_user(saved, access_.user(saved.name), present, progress);
     if (change.is_foreign) foreign.push_back(saved.name);
-    // An admin may change the user after it was listed. Older nodes refuse these headers.
+    // An admin may change the user after it was listed. Nodes of 0.5.0 refuse these headers.
     std::vector<client::Field> conditions;
     if (has_feature(*version, Feature::kConditionalChanges)) {
       conditions.push_back(present != nullptr ? client::Field{"If-Match", '"' + present->etag + '"'}
@@ -313,22 +300,27 @@ Status Restorer::restore_users(const registry::RegistryView& former) {
 
 Status Restorer::change_user(const std::string& name, const UserChange& change,
                              const std::vector<client::Field>& conditions) {
-  const std::string path = "/v1/auth/users/" + name;
+  const auto guarded = [&conditions](auto call) {
+    call.request.fields = conditions;
+    return call.request;
+  };
   // A retry of a deletion finds nothing.
-  const auto remove = [this](const std::string& target, std::vector<client::Field> fields) {
-    const Status removed = call(target, "", "DELETE", std::move(fields));
+  const auto remove = [this](client::Request request) {
+    const Status removed = apply(std::move(request));
     return removed.code() == StatusCode::kNotFound ? Status::ok() : removed;
   };
-  if (change.deletes) return remove(path, conditions);
+  if (change.deletes) return remove(guarded(client_api::delete_user(name)));
   // This comes first, because the ETag also covers the tokens.
-  if (change.grants) MR_RETURN_IF_ERROR(call(path, user_body(*change.grants), "PUT", conditions));
+  if (change.grants) {
+    MR_RETURN_IF_ERROR(apply(guarded(client_api::put_user(name, user_body(*change.grants)))));
+  }
   for (const uint64_t id : change.revoked_tokens) {
-    MR_RETURN_IF_ERROR(remove(path + "/tokens/" + auth::id_text(id), {}));
+    MR_RETURN_IF_ERROR(remove(client_api::revoke_token(name, auth::id_text(id)).request));
   }
   for (const auth::Token& token : change.added_tokens) {
     if (token.has_expired(now_ms())) continue;
     const std::string id = auth::id_text(auth::id_of(token.hash));
-    MR_RETURN_IF_ERROR(call(path + "/tokens/" + id, token_body(token), "PUT"));
+    MR_RETURN_IF_ERROR(apply(client_api::restore_token(name, id, token_body(token)).request));
   }
   return Status::ok();
 }

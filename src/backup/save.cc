@@ -156,14 +156,14 @@ Status Saver::save_keyspace() {
   for (int attempt = 0; attempt < kSnapshotAttempts; ++attempt) {
     if (attempt > 0) progress_("saving all ranges again, because the snapshot has expired");
     Snapshot snapshot;
-    if (const MaybeFailure failure = options_.take_snapshot(snapshot)) {
-      if (options_.needs_first_snapshot) return status_of(*failure);
-      const Status why = status_of(*failure);
+    if (const client_api::MaybeFailure failure = options_.take_snapshot(snapshot)) {
+      if (options_.needs_first_snapshot) return client_api::status_of(*failure);
+      const Status why = client_api::status_of(*failure);
       // A fence ends soon, so it is no reason to settle for a partial backup.
-      if (has_code(*failure, "fenced")) return why;
+      if (client_api::has_code(*failure, "fenced")) return why;
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
     }
-    Status saved = save_ranges(snapshot.parameter());
+    Status saved = save_ranges(snapshot.id);
     if (options_.release_snapshot) options_.release_snapshot();
     if (!fetcher_->take_expiry() || saved) {
       archive_.snapshot_ms = unix_ms_of(snapshot.time);

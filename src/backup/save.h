@@ -48,7 +48,7 @@ class Saver {
     size_t parallel = 0;  ///< Groups and ranges at once. 0 chooses by the number of nodes.
     /// Gives a snapshot of all keys, which the caller keeps from expiring. It is called after the
     /// explicit groups have been saved, and only if the cluster has ranges and they are saved.
-    std::function<MaybeFailure(Snapshot&)> take_snapshot;
+    std::function<client_api::MaybeFailure(Snapshot&)> take_snapshot;
     std::function<void()> release_snapshot;  ///< After the last read at a snapshot. May be null.
     /// Fails if the first snapshot cannot be taken or expires, and uses no other one.
     bool needs_first_snapshot = false;
@@ -73,7 +73,7 @@ class Saver {
   Status save_keyspace();
   /// Continues without a snapshot if that is allowed; otherwise returns the error.
   Status save_one_by_one(const Status& why);
-  /// `snapshot` is a Snapshot::parameter(), or empty. After an error no file of a range is left.
+  /// `snapshot` is an id, or empty. After an error no file of a range is left.
   Status save_ranges(const std::string& snapshot);
   bool accepts_missing_groups() const { return options_.extent != Extent::kWhole; }
   bool accepts_missing() const { return options_.extent == Extent::kReachable; }

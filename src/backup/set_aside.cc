@@ -3,10 +3,10 @@
 #include <memory>
 #include <utility>
 
-#include "backup/answers.h"
 #include "backup/archive_writer.h"
 #include "backup/state_reader.h"
 #include "base/range_groups.h"
+#include "client/api/groups.h"
 
 namespace multiraft::backup {
 namespace {
@@ -24,7 +24,7 @@ Status download_state(client::Client& client, const std::string& target, StateRe
   });
   MR_RETURN_IF_ERROR(taken);
   if (!response) return response.status();
-  if (response->status != 200) return problem_of(*response);
+  if (response->status != 200) return client_api::status_of(response);
   return reader.finish();
 }
 
@@ -76,7 +76,8 @@ Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& 
   ArchiveWriter writer(*files, std::to_string(env.random_u64()));
   MR_RETURN_IF_ERROR(writer.begin());
   StateReader cluster;
-  const auto registry_file = download_file(client, "/v1/groups/0/backup", writer, cluster);
+  const auto registry_file =
+      download_file(client, client_api::download_group("0").request.target, writer, cluster);
   if (!registry_file) return registry_file;
   if (registry_file->group != registry::kRegistryGroup) {
     return Status(StatusCode::kInternal,

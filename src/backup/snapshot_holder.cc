@@ -1,85 +1,76 @@
 #include "backup/snapshot_holder.h"
 
 #include <algorithm>
-#include <boost/json/serialize.hpp>
 #include <utility>
 
-#include "backup/retrying_client.h"
-#include "base/backoff.h"
 #include "base/base64.h"
 #include "base/lost_keys.h"
-#include "responses/history.h"
-#include "responses/reader.h"
+#include "client/api/cluster.h"
+#include "client/api/retry.h"
+#include "client/api/streams.h"
 
 namespace multiraft::backup {
 namespace {
 
 namespace json = boost::json;
 
-/// Sends a request that does no harm when it is applied twice. A second snapshot just expires.
-Result<client::Response> ask_about_snapshot(client::Client& client, env::Environment& env,
-                                            client::Request request, int status,
-                                            int64_t patience_ns) {
-  const env::MonotonicTime deadline = env.clock().now() + patience_ns;
+/// Lost keys stay closed until an operator acts.
+bool may_get_snapshot(const client_api::Failure& failure) {
+  const bool are_lost = client_api::has_code(failure, "fenced") &&
+                        failure->body.find(kLostKeysText) != std::string::npos;
+  return client_api::is_temporary(failure) && !are_lost;
+}
+
+/// These requests do no harm when they are applied twice. A second snapshot just expires.
+template <class Response>
+client_api::MaybeFailure send_for_snapshot(client::Client& client, env::Environment& env,
+                                           const SnapshotOptions& options,
+                                           client_api::Call<Response> call,
+                                           Response* response = nullptr) {
   // Only a read passes over an endpoint that hangs. The client then stays with the one that works.
-  if (auto alive = client.call({"GET", "/livez", {}, {}, {}}); !alive) return alive;
-  // The client would retry 503 `upgrade_needed` until its timeout. After any other error we let it,
-  // because it then also tries the other endpoints.
-  request.retry = false;
-  for (Backoff pauses(50 * env::kMillisecond, 1 * env::kSecond);; request.retry = true) {
-    Result<client::Response> response = client.call(request);
-    if (response && response->status == status) return response;
-    // Lost keys stay closed until an operator acts.
-    if (has_code(response, "fenced") && response->body.find(kLostKeysText) != std::string::npos) {
-      return response;
-    }
-    if (!is_temporary(response) || env.clock().now() >= deadline) return response;
-    wait_for(env, pauses.next_ns());
-  }
-}
-
-MaybeFailure change_snapshot(client::Client& client, env::Environment& env, client::Request request,
-                             int64_t patience_ns) {
-  auto response = ask_about_snapshot(client, env, std::move(request), 204, patience_ns);
-  return response && response->status == 204 ? MaybeFailure() : std::move(response);
-}
-
-std::string snapshot_path(const std::string& id) {
-  return "/v1/snapshots/" + client::percent_encode(id);
+  if (auto alive = client.call(client_api::get_livez().request); !alive) return alive;
+  // The client would retry the 503 for lost keys until its timeout. After any other error we let
+  // it, because it then also tries the other endpoints.
+  call.request.retry = false;
+  return client_api::retry(env, {.duration_ns = options.patience_ns, .may_pass = may_get_snapshot},
+                           [&] {
+                             auto reply = send(client, call);
+                             call.request.retry = true;
+                             if (response != nullptr) *response = std::move(*reply);
+                             return reply.failure();
+                           });
 }
 
 }  // namespace
 
-MaybeFailure take_snapshot(client::Client& client, env::Environment& env, const KeySpan& span,
-                           const SnapshotOptions& options, Snapshot& taken) {
+client_api::MaybeFailure take_snapshot(client::Client& client, env::Environment& env,
+                                       const KeySpan& span, const SnapshotOptions& options,
+                                       Snapshot& taken) {
   json::object body{{"ttl", options.ttl_seconds}};
   if (!span.start.empty()) body["start_base64"] = encode_base64(span.start);
   if (!span.end.empty()) body["end_base64"] = encode_base64(span.end);
-  client::Request request{"POST", "/v1/snapshots", {}, json::serialize(body), "application/json"};
-  if (options.is_backup) request.fields.push_back({"Multiraft-Purpose", "backup"});
-  Result<client::Response> response =
-      ask_about_snapshot(client, env, std::move(request), 201, options.patience_ns);
-  if (response && response->status / 100 != 2) return response;
-  if (!response) return status_of(response);
-  auto snapshot = responses::from_text<responses::KeyspaceSnapshot>(response->body);
+  auto call = client_api::create_snapshot(body);
+  if (options.is_backup) call.request.fields.push_back({"Multiraft-Purpose", "backup"});
+  responses::KeyspaceSnapshot snapshot;
+  if (client_api::MaybeFailure failure =
+          send_for_snapshot(client, env, options, std::move(call), &snapshot)) {
+    return *failure ? *failure : client_api::Failure(client_api::status_of(*failure));
+  }
   taken = {std::move(snapshot.id), std::move(snapshot.position), std::move(snapshot.time)};
   if (!taken.id.empty() && !taken.position.empty()) return std::nullopt;
   return Status(StatusCode::kInternal,
-                "the response from " + response->endpoint +
-                    " is not a snapshot; check the endpoint and any proxy before it");
+                "the response is not a snapshot; check the endpoint and any proxy before it");
 }
 
-MaybeFailure renew_snapshot(client::Client& client, env::Environment& env, const std::string& id,
-                            const SnapshotOptions& options) {
-  const std::string body = json::serialize(json::object{{"ttl", options.ttl_seconds}});
-  return change_snapshot(client, env, {"PATCH", snapshot_path(id), {}, body, "application/json"},
-                         options.patience_ns);
+client_api::MaybeFailure renew_snapshot(client::Client& client, env::Environment& env,
+                                        const std::string& id, const SnapshotOptions& options) {
+  return send_for_snapshot(client, env, options,
+                           client_api::renew_snapshot(id, options.ttl_seconds));
 }
 
-MaybeFailure release_snapshot(client::Client& client, env::Environment& env, const std::string& id,
-                              const SnapshotOptions& options) {
-  return change_snapshot(client, env, {"DELETE", snapshot_path(id), {}, {}, {}},
-                         options.patience_ns);
+client_api::MaybeFailure release_snapshot(client::Client& client, env::Environment& env,
+                                          const std::string& id, const SnapshotOptions& options) {
+  return send_for_snapshot(client, env, options, client_api::release_snapshot(id));
 }
 
 SnapshotHolder::SnapshotHolder(std::unique_ptr<client::Client> client, env::Environment& env,
@@ -94,8 +85,8 @@ SnapshotHolder::~SnapshotHolder() {
   thread_->stop();
 }
 
-MaybeFailure SnapshotHolder::take(const KeySpan& span, Snapshot& taken) {
-  MaybeFailure failure = Status(StatusCode::kCancelled, "the program is ending");
+client_api::MaybeFailure SnapshotHolder::take(const KeySpan& span, Snapshot& taken) {
+  client_api::MaybeFailure failure = Status(StatusCode::kCancelled, "the program is ending");
   thread_->run_and_wait([&] {
     if (is_closed_) return;
     release_held();
@@ -124,8 +115,8 @@ void SnapshotHolder::renew_after(int64_t pause_ns) {
     renewal_ = 0;
     SnapshotOptions once = options_;
     once.patience_ns = std::min(once.patience_ns, kRetryNs);  // A release may be waiting.
-    const MaybeFailure failure = renew_snapshot(*client_, env_, held_, once);
-    if (failure && is_history_gone(*failure)) return;
+    const client_api::MaybeFailure failure = renew_snapshot(*client_, env_, held_, once);
+    if (failure && client_api::is_history_gone(*failure)) return;
     renew_after(failure ? std::min(options_.renewal_ns, kRetryNs) : options_.renewal_ns);
   });
 }

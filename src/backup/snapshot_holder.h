@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "backup/failure.h"
 #include "base/span.h"
+#include "client/api/failure.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
@@ -16,9 +16,6 @@ struct Snapshot {
   std::string id;
   std::string position;  ///< A watch of the same span from here gets exactly the later changes.
   std::string time;      ///< RFC 3339.
-
-  /// "snapshot=ID", for the query of a read.
-  std::string parameter() const { return "snapshot=" + client::percent_encode(id); }
 };
 
 struct SnapshotOptions {
@@ -31,13 +28,14 @@ struct SnapshotOptions {
 };
 
 /// Takes a snapshot that nobody renews.
-MaybeFailure take_snapshot(client::Client& client, env::Environment& env, const KeySpan& span,
-                           const SnapshotOptions& options, Snapshot& taken);
-MaybeFailure renew_snapshot(client::Client& client, env::Environment& env, const std::string& id,
-                            const SnapshotOptions& options);
+client_api::MaybeFailure take_snapshot(client::Client& client, env::Environment& env,
+                                       const KeySpan& span, const SnapshotOptions& options,
+                                       Snapshot& taken);
+client_api::MaybeFailure renew_snapshot(client::Client& client, env::Environment& env,
+                                        const std::string& id, const SnapshotOptions& options);
 /// Also succeeds if the snapshot is gone.
-MaybeFailure release_snapshot(client::Client& client, env::Environment& env, const std::string& id,
-                              const SnapshotOptions& options);
+client_api::MaybeFailure release_snapshot(client::Client& client, env::Environment& env,
+                                          const std::string& id, const SnapshotOptions& options);
 
 /// Holds one snapshot at a time. It has its own thread, because one read, or one write of the
 /// output, can take any time. Its methods block, and may be called on any thread.
@@ -52,7 +50,7 @@ class SnapshotHolder {
   ~SnapshotHolder();
 
   /// Releases the snapshot before it.
-  MaybeFailure take(const KeySpan& span, Snapshot& taken);
+  client_api::MaybeFailure take(const KeySpan& span, Snapshot& taken);
   /// If the cluster cannot be reached, the snapshot is left to expire.
   void release();
   /// Like release(), for a program that is ending: take() fails from now on.

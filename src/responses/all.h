@@ -13,6 +13,7 @@
 #include "responses/placement.h"
 #include "responses/problem.h"
 #include "responses/recovery.h"
+#include "responses/restores.h"
 
 namespace multiraft::responses {
 
@@ -31,7 +32,7 @@ using AllResponses = ResponseList<
     Traffic, OperationReference, Operation, Operations, Rule, Rules, PlacedNode, Placement, Grant,
     Identity, User, Users, Token, Tokens, CreatedToken, Revocation, NodeCertificate, Revocations,
     SpanBounds, RecoveredGroup, RecoveryResult, SetAsideCopy, SetAsideCopies, FoundGroup,
-    RebuildResult, Cluster, Groups, CreatedGroup, GroupCreation, RaftSnapshot, Ranges, KeptRange,
-    Cut, KeyPage, BatchResult<Owned>, BatchResults<Owned>, Change>;
+    RebuildResult, Restore, Restores, Cluster, Groups, CreatedGroup, GroupCreation, RaftSnapshot,
+    Ranges, KeptRange, Cut, KeyPage, BatchResult<Owned>, BatchResults<Owned>, Change>;
 
 }  // namespace multiraft::responses

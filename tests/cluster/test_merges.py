@@ -154,8 +154,8 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     class MergesAfterTheFirstRange(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            body = b'{"code":"unavailable"}'
-            self.send_response(503)
+            body = b'{"code":"no_space","outcome":"not_applied"}'
+            self.send_response(507)
             self.send_header("Content-Type", "application/problem+json")
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()

@@ -24,8 +24,8 @@ mr_module(agent COLD FOLDER backup/agent
     # Rollbacks.
     conditional_writer.cc fence_client.cc key_comparison.cc live_keys.cc plan_writer.cc rollback.cc
     rollback_note.cc rollback_plan.cc undo_copy.cc undo_point.cc
-  DEPS mr_backup mr_storage mr_client mr_kv mr_env mr_base absl::time
-  PRIVATE_DEPS mr_responses Boost::headers Boost::json absl::strings absl::str_format)
+  DEPS mr_backup mr_storage mr_client mr_client_api mr_kv mr_env mr_base absl::time
+  PRIVATE_DEPS Boost::headers Boost::json absl::strings absl::str_format)
 
 mr_test(agent_test
   SOURCES catalog_test.cc deleted_spans_test.cc formats_test.cc history_test.cc rollback_test.cc

@@ -1,8 +1,6 @@
 #include "backup/agent/agent.h"
 
 #include <absl/strings/str_cat.h>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 
 #include <chrono>
 #include <optional>
@@ -16,8 +14,10 @@
 #include "backup/agent/recorder.h"
 #include "backup/agent/workplace.h"
 #include "backup/answers.h"
+#include "backup/outage.h"
 #include "base/backoff.h"
 #include "base/returned_rights.h"
+#include "client/api/backups.h"
 #include "client/problem.h"
 #include "env/unnamed_file.h"
 
@@ -34,10 +34,8 @@ Status as_outage(const Status& error) {
 }
 
 /// Also succeeds if the cluster has already left that epoch.
-backup::MaybeFailure begin_epoch_after(client::Client& client, const std::string& previous) {
-  const std::string body = boost::json::serialize(boost::json::object{{"previous", previous}});
-  Result<client::Response> response =
-      client.call({"POST", "/v1/cluster/epoch", {}, body, "application/json"});
+client_api::MaybeFailure begin_epoch_after(client::Client& client, const std::string& previous) {
+  Result<client::Response> response = client.call(client_api::begin_epoch(previous).request);
   if (response && (response->status / 100 == 2 || response->status == 409)) return std::nullopt;
   // The next turn sees whether it has had an effect.
   if (response.status().code() == StatusCode::kUnknownOutcome) return std::nullopt;
@@ -67,7 +65,7 @@ Agent::Agent(MakeClients make_clients, storage::Storage& storage, FollowOptions 
 
 Agent::~Agent() { finisher_->stop(); }
 
-backup::Failure Agent::run() {
+client_api::Failure Agent::run() {
   env::Environment& env = clients_->environment();
   if (const auto file = env::create_unnamed_file(env, options_.temporary_directory); !file) {
     const MutexLock lock(mutex_);
@@ -76,8 +74,8 @@ backup::Failure Agent::run() {
                   file.status().message() + ". Set TMPDIR to a directory that can be written");
   }
   for (;;) {
-    backup::Failure end = take_turn();
-    reporter_.note_result(Duty::kStream, backup::status_of(end));
+    client_api::Failure end = take_turn();
+    reporter_.note_result(Duty::kStream, client_api::status_of(end));
     reporter_.release();
     const MutexLock lock(mutex_);
     if (end.status().code() == StatusCode::kCancelled && !is_closed_) continue;
@@ -86,9 +84,9 @@ backup::Failure Agent::run() {
   }
 }
 
-backup::Failure Agent::take_turn() {
+client_api::Failure Agent::take_turn() {
   Identification found;
-  backup::MaybeFailure failure = patiently(
+  client_api::MaybeFailure failure = retry_and_report(
       *clients_, [&] { return examine(/*has_turn=*/false, found); },
       [this] {
         if (!name_.empty()) reporter_.announce(name_);
@@ -105,7 +103,7 @@ backup::Failure Agent::take_turn() {
   if (failure) return *failure;
   Identity& identity = found.identity;
   std::optional<Lineage> lineage;
-  failure = patiently(
+  failure = retry_and_report(
       *clients, [&] { return claim(identity, lineage); },
       [this] {
         reporter_.note_write({StatusCode::kUnavailable, "the location is not claimed"});
@@ -126,7 +124,7 @@ backup::Failure Agent::take_turn() {
     if (is_closed_) clients->stop();
     turn_ = turn;
   }
-  backup::Failure end = turn->recorder->run();
+  client_api::Failure end = turn->recorder->run();
   // Whatever fails after the end of a turn has failed because of it.
   if (Status running = clients->check_running(); !running) end = running;
   clients->stop();
@@ -135,30 +133,31 @@ backup::Failure Agent::take_turn() {
   return end;
 }
 
-backup::MaybeFailure Agent::patiently(const backup::Clients& clients,
-                                      absl::FunctionRef<backup::MaybeFailure()> step,
-                                      absl::FunctionRef<void()> on_failure) {
-  Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
-  for (bool is_first = true;; is_first = false) {
-    backup::MaybeFailure failure = step();
-    const Status status = failure ? backup::status_of(*failure) : Status::ok();
-    reporter_.note_result(Duty::kStream, status);
-    if (!failure) return failure;
-    on_failure();
-    if (!backup::is_temporary(*failure)) return failure;
-    if (is_first) options_.log("retrying: " + status.message());
-    if (Status paused = clients.pause(pauses.next_ns()); !paused) return paused;
-  }
+client_api::MaybeFailure Agent::retry_and_report(const backup::Clients& clients,
+                                                 absl::FunctionRef<client_api::MaybeFailure()> step,
+                                                 absl::FunctionRef<void()> on_failure) {
+  client_api::Patience patience = clients.patience();
+  patience.pause_min_ns = 200 * env::kMillisecond;
+  patience.may_pass = backup::is_outage;
+  patience.on_outage = [this](const client_api::Failure& failure) {
+    options_.log("retrying: " + client_api::status_of(failure).message());
+  };
+  return retry(clients.environment(), patience, [&] {
+    client_api::MaybeFailure failure = step();
+    reporter_.note_result(Duty::kStream, failure ? client_api::status_of(*failure) : Status::ok());
+    if (failure) on_failure();
+    return failure;
+  });
 }
 
-backup::MaybeFailure Agent::examine(bool has_turn, Identification& found) {
+client_api::MaybeFailure Agent::examine(bool has_turn, Identification& found) {
   const Result<ClusterId> cluster = backup::ask_cluster(*client_);
   if (client::is_revoked_certificate(cluster.status())) {
     return Status(StatusCode::kInvalidArgument, cluster.status().message());
   }
   if (!cluster) return cluster.status();
   std::vector<Record> records;
-  if (backup::MaybeFailure failure = list_records(*client_, records)) return failure;
+  if (client_api::MaybeFailure failure = list_records(*client_, records)) return failure;
   if (name_.empty()) {
     name_ = guess_name(records, options_.location);
     reporter_.announce(name_);
@@ -175,7 +174,7 @@ backup::MaybeFailure Agent::examine(bool has_turn, Identification& found) {
     }
   }
   if (has_turn || found.identity.name == name_) return std::nullopt;
-  backup::MaybeFailure failure = discard_unused_record(*client_, name_);
+  client_api::MaybeFailure failure = discard_unused_record(*client_, name_);
   if (!failure) name_ = found.identity.name;
   return failure;
 }
@@ -187,19 +186,19 @@ Status Agent::storage_error(const Status& error) const {
 /// The address proves nothing, because each machine has its own name for a shared volume. A copy
 /// that lacks nothing takes the record over like a location that has moved, and it is then the
 /// original that falls behind and gets a new identity.
-backup::MaybeFailure Agent::acquire(const Identity& identity, std::function<void()> on_lost) {
+client_api::MaybeFailure Agent::acquire(const Identity& identity, std::function<void()> on_lost) {
   constexpr int64_t kListingDelayNs = 3 * env::kSecond;
   env::Clock& clock = clients_->environment().clock();
   Backoff looks(env::kSecond, 60 * env::kSecond);
   env::MonotonicTime look_at;
-  const auto inspect = [&](const Record& record, bool is_free) -> backup::MaybeFailure {
+  const auto inspect = [&](const Record& record, bool is_free) -> client_api::MaybeFailure {
     if (identity.id.empty() || record.location_id != identity.id) return std::nullopt;
     if (record.location == options_.location) return std::nullopt;
     if (!is_free && clock.now() < look_at) return std::nullopt;
     look_at = clock.now() + looks.next_ns();
-    return patiently(
+    return retry_and_report(
         *clients_,
-        [&]() -> backup::MaybeFailure {
+        [&]() -> client_api::MaybeFailure {
           Result<bool> is_copy = is_behind(storage_, record);
           // A network file system may show a new file late.
           if (is_copy && *is_copy) {
@@ -214,7 +213,7 @@ backup::MaybeFailure Agent::acquire(const Identity& identity, std::function<void
   return reporter_.acquire(name_, std::move(on_lost), inspect);
 }
 
-backup::MaybeFailure Agent::separate_copy(Identity identity, const Record& original) {
+client_api::MaybeFailure Agent::separate_copy(Identity identity, const Record& original) {
   const Status again(StatusCode::kCancelled, "the location has a new identity");
   const auto segments = load_segments(storage_, identity.epoch);
   if (!segments) return storage_error(segments.status());
@@ -236,13 +235,13 @@ backup::MaybeFailure Agent::separate_copy(Identity identity, const Record& origi
   }
   // An unmounted volume is behind too, and another agent of this copy may have been faster.
   Identification found;
-  if (backup::MaybeFailure failure = examine(/*has_turn=*/false, found)) return failure;
+  if (client_api::MaybeFailure failure = examine(/*has_turn=*/false, found)) return failure;
   if (found.identity != identity || !found.is_stored) return again;
   std::vector<Record> records;
-  if (backup::MaybeFailure failure = list_records(*client_, records)) return failure;
+  if (client_api::MaybeFailure failure = list_records(*client_, records)) return failure;
   identity.name = guess_name(records, options_.location);
   identity.id.clear();
-  if (backup::MaybeFailure failure = store_identity(identity)) return failure;
+  if (client_api::MaybeFailure failure = store_identity(identity)) return failure;
   options_.log(absl::StrCat(storage_.describe(""), " is a copy of ", original.name, " in ",
                             original.location, ", and is now a backup of its own, ", identity.name,
                             ". If it replaces that one, run multiraftctl backup forget ",
@@ -252,9 +251,9 @@ backup::MaybeFailure Agent::separate_copy(Identity identity, const Record& origi
 }
 
 /// Only the active agent writes the identity, so that two with different keys cannot both begin.
-backup::MaybeFailure Agent::claim(Identity& identity, std::optional<Lineage>& lineage) {
+client_api::MaybeFailure Agent::claim(Identity& identity, std::optional<Lineage>& lineage) {
   Identification found;
-  if (backup::MaybeFailure failure = examine(/*has_turn=*/true, found)) return failure;
+  if (client_api::MaybeFailure failure = examine(/*has_turn=*/true, found)) return failure;
   if (found.identity.name != name_) {
     return Status(StatusCode::kCancelled, "another backup agent has begun the location meanwhile");
   }
@@ -273,9 +272,10 @@ backup::MaybeFailure Agent::claim(Identity& identity, std::optional<Lineage>& li
                       " was written at cluster version 7 or later, so this cluster is a copy from "
                       "before that upgrade. Give the agent an empty location");
   }
-  if (backup::MaybeFailure failure = check_succession(*segments, record, identity)) return failure;
+  if (client_api::MaybeFailure failure = check_succession(*segments, record, identity))
+    return failure;
   if (!found.is_stored || identity != found.identity) {
-    if (backup::MaybeFailure failure = store_identity(identity)) return failure;
+    if (client_api::MaybeFailure failure = store_identity(identity)) return failure;
   }
   const Head first_head{.floor = segments->empty() ? 0 : segments->rbegin()->first.sequence};
   lineage = {record.cluster_epoch, identity.epoch, identity.id,
@@ -286,8 +286,8 @@ backup::MaybeFailure Agent::claim(Identity& identity, std::optional<Lineage>& li
   return std::nullopt;
 }
 
-backup::MaybeFailure Agent::check_succession(const Segments& segments, const Record& record,
-                                             Identity& identity) {
+client_api::MaybeFailure Agent::check_succession(const Segments& segments, const Record& record,
+                                                 Identity& identity) {
   const Succession succession = judge_succession(segments, identity, record, options_.adopt_epoch);
   const std::string epoch = present_epoch(segments, identity);
   switch (succession) {
@@ -310,7 +310,7 @@ backup::MaybeFailure Agent::check_succession(const Segments& segments, const Rec
       options_.log(storage_.describe("") +
                    " has restore points that the cluster does not know, so the cluster was copied "
                    "or rewound, and begins a new epoch");
-      if (backup::MaybeFailure failure = begin_epoch_after(*client_, record.cluster_epoch)) {
+      if (client_api::MaybeFailure failure = begin_epoch_after(*client_, record.cluster_epoch)) {
         return failure;
       }
       if (Status paused = clients_->pause(200 * env::kMillisecond); !paused) return paused;
@@ -327,7 +327,7 @@ backup::MaybeFailure Agent::check_succession(const Segments& segments, const Rec
 
 /// A location of 0.4.0 gets its id here, before any directory with a sequence number. That release
 /// would not see such directories, and refuses a location with an id.
-backup::MaybeFailure Agent::store_identity(Identity& identity) {
+client_api::MaybeFailure Agent::store_identity(Identity& identity) {
   env::Environment& env = clients_->environment();
   while (identity.id.size() < 32) {
     absl::StrAppend(&identity.id, absl::Hex(env.random_u64(), absl::kZeroPad16));

@@ -13,10 +13,10 @@
 #include "backup/agent/layout.h"
 #include "backup/agent/reporter.h"
 #include "backup/clients.h"
-#include "backup/failure.h"
 #include "backup/snapshot_holder.h"
 #include "backup/storage/storage.h"
 #include "base/mutex.h"
+#include "client/api/failure.h"
 
 namespace multiraft::agent {
 
@@ -37,7 +37,7 @@ class Agent {
 
   /// Blocks until a failure that waiting cannot cure, or until close(). Stands by while another
   /// agent is active. Once it has begun, it waits through every failure of the storage.
-  backup::Failure run();
+  client_api::Failure run();
   /// For a process that is ending. Saves a last restore point, and gives back the snapshot and the
   /// turn. Fails unless that point was saved, or is another agent's task. After the end of run()
   /// or another close(), it saves nothing and succeeds. Any thread.
@@ -50,23 +50,23 @@ class Agent {
   std::shared_ptr<Turn> await_turn();
   Status save_last_point_in_time(std::shared_ptr<Turn> turn);
   /// Returns kCancelled if the turn has ended, and another one may follow.
-  backup::Failure take_turn();
-  /// Repeats `step` through outages of the cluster and of the storage.
-  backup::MaybeFailure patiently(const backup::Clients& clients,
-                                 absl::FunctionRef<backup::MaybeFailure()> step,
-                                 absl::FunctionRef<void()> on_failure);
+  client_api::Failure take_turn();
+  /// Retries `step` through outages of the cluster and of the storage, and reports each result.
+  client_api::MaybeFailure retry_and_report(const backup::Clients& clients,
+                                            absl::FunctionRef<client_api::MaybeFailure()> step,
+                                            absl::FunctionRef<void()> on_failure);
   /// Without the turn, it first makes the backup known to the cluster.
-  backup::MaybeFailure examine(bool has_turn, Identification& found);
+  client_api::MaybeFailure examine(bool has_turn, Identification& found);
   /// Waits for the turn. If the location turns out to be a copy meanwhile, it gets an identity of
   /// its own, and the result is kCancelled.
-  backup::MaybeFailure acquire(const Identity& identity, std::function<void()> on_lost);
-  backup::MaybeFailure separate_copy(Identity identity, const Record& original);
+  client_api::MaybeFailure acquire(const Identity& identity, std::function<void()> on_lost);
+  client_api::MaybeFailure separate_copy(Identity identity, const Record& original);
   /// Gives the location its identity, unless it has one. Sets `lineage` from cluster version 7.
-  backup::MaybeFailure claim(Identity& identity, std::optional<Lineage>& lineage);
-  backup::MaybeFailure store_identity(Identity& identity);
+  client_api::MaybeFailure claim(Identity& identity, std::optional<Lineage>& lineage);
+  client_api::MaybeFailure store_identity(Identity& identity);
   /// Fails unless the cluster may write to the location, and sets the epoch that `identity` needs.
-  backup::MaybeFailure check_succession(const std::map<RunId, Segment>& segments,
-                                        const Record& record, Identity& identity);
+  client_api::MaybeFailure check_succession(const std::map<RunId, Segment>& segments,
+                                            const Record& record, Identity& identity);
   Status storage_error(const Status& error) const;
 
   const MakeClients make_clients_;

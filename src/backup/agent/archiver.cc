@@ -93,7 +93,7 @@ void Archiver::serve_snapshot(BeginBase begin) {
     request = std::exchange(request_, nullptr);
   }
   MR_ASSERT(request != nullptr);
-  backup::MaybeFailure failure = begin(request->base, request->snapshot);
+  client_api::MaybeFailure failure = begin(request->base, request->snapshot);
   const MutexLock lock(mutex_);
   request->failure = std::move(failure);
   request->segment = planner_.tip() ? planner_.tip()->segment : RunId();
@@ -101,7 +101,7 @@ void Archiver::serve_snapshot(BeginBase begin) {
   changed_.notify_all();
 }
 
-backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
+client_api::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
   const MutexLock lock(mutex_);
   request_ = &request;
   changed_.notify_all();
@@ -175,7 +175,7 @@ Status Archiver::save_base(SnapshotRequest& request) {
   saving.temporary_directory = place_.options.temporary_directory;
   saving.needs_first_snapshot = true;
   saving.take_snapshot = [&](backup::Snapshot& snapshot) {
-    backup::MaybeFailure failure = request_snapshot(request);
+    client_api::MaybeFailure failure = request_snapshot(request);
     snapshot = request.snapshot;
     return failure;
   };

@@ -26,7 +26,8 @@ namespace multiraft::agent {
 class Archiver {
  public:
   /// Takes the snapshot for `base` with the archiver's holder, and begins its segment.
-  using BeginBase = absl::FunctionRef<backup::MaybeFailure(const RunId& base, backup::Snapshot&)>;
+  using BeginBase =
+      absl::FunctionRef<client_api::MaybeFailure(const RunId& base, backup::Snapshot&)>;
 
   /// The arguments outlive it.
   Archiver(Workplace& place, backup::SnapshotHolder& snapshots);
@@ -61,14 +62,14 @@ class Archiver {
   struct SnapshotRequest {
     RunId base;
     bool is_served = false;
-    backup::MaybeFailure failure{};
+    client_api::MaybeFailure failure{};
     backup::Snapshot snapshot{};
     RunId segment{};
   };
 
   env::MonotonicTime save_base_if_due();
   Status save_base(SnapshotRequest& request);
-  backup::MaybeFailure request_snapshot(SnapshotRequest& request);
+  client_api::MaybeFailure request_snapshot(SnapshotRequest& request);
 
   env::MonotonicTime check_if_due();
   ChainPlanner::Check sample();

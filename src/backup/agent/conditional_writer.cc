@@ -5,9 +5,8 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "client/api/keys.h"
 #include "client/problem.h"
-#include "responses/keys.h"
-#include "responses/reader.h"
 
 namespace multiraft::agent {
 namespace {
@@ -35,15 +34,16 @@ client::Request transaction_for(std::span<const PlannedWrite> writes, uint64_t n
     operations.push_back(json::object{{write.value ? "put" : "delete", std::move(operation)}});
   }
   json::object body{{"compare", std::move(comparisons)}, {"then", std::move(operations)}};
-  client::Request request{"POST", "/v1/txn", {}, json::serialize(body), "application/json"};
+  client::Request request = client_api::run_transaction("", json::serialize(body)).request;
   request.adds_idempotency_key = true;
   return request;
 }
 
 }  // namespace
 
-backup::MaybeFailure write_unless_changed(client::Client& client,
-                                          std::span<const PlannedWrite> writes, uint64_t now_ms) {
+client_api::MaybeFailure write_unless_changed(client::Client& client,
+                                              std::span<const PlannedWrite> writes,
+                                              uint64_t now_ms) {
   Result<client::Response> response = client.call(transaction_for(writes, now_ms));
   if (!response) return response;
   const std::string_view code = client::problem_code(*response);

@@ -1,81 +1,68 @@
 #include "backup/agent/fence_client.h"
 
-#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "base/base64.h"
+#include "client/api/backups.h"
+#include "client/api/history.h"
 #include "registry/fence.h"
-#include "responses/json_fields.h"
 
 namespace multiraft::agent {
 namespace {
 
 namespace json = boost::json;
 
-client::Request fence_request(const std::string& path, const json::object& body) {
-  return {"POST", "/v1/fences" + path, {}, json::serialize(body), "application/json"};
-}
-
-backup::Failure unexpected_fence_response() {
-  return Status(StatusCode::kInternal,
-                "the response has no valid write fence; check the endpoint and any proxy");
-}
-
-backup::MaybeFailure read_fence(const json::value& item, Fence& fence) {
-  using responses::text_in;
-  const std::string phase = text_in(item, "phase");
-  if (text_in(item, "id").empty() || phase.empty()) return unexpected_fence_response();
-  fence = {.id = text_in(item, "id"),
-           .token = text_in(item, "token"),
-           .span = {responses::bytes_in(item, "start"), responses::bytes_in(item, "end")},
-           .holder = text_in(item, "holder"),
+client_api::MaybeFailure read_fence(const responses::Fence& shown, Fence& fence) {
+  if (shown.id == 0 || shown.phase.empty()) {
+    return Status(StatusCode::kInternal,
+                  "the response has no valid write fence; check the endpoint and any proxy");
+  }
+  fence = {.id = std::to_string(shown.id),
+           .token = std::to_string(shown.token),
+           .span = {shown.span.start.value_or(""), shown.span.end.value_or("")},
+           .holder = shown.holder,
            // An unknown phase must not pass for one in which no key has changed.
-           .phase = phase == "writes"    ? Fence::Phase::kWrites
-                    : phase == "lifting" ? Fence::Phase::kLifting
-                                         : Fence::Phase::kAll,
-           .note = text_in(item, "note")};
+           .phase = shown.phase == "writes"    ? Fence::Phase::kWrites
+                    : shown.phase == "lifting" ? Fence::Phase::kLifting
+                                               : Fence::Phase::kAll,
+           .note = shown.note};
   return std::nullopt;
 }
 
-backup::MaybeFailure call_for_fence(client::Client& client, client::Request request, Fence& fence) {
-  Result<client::Response> response = client.call(std::move(request));
-  if (!response || response->status != 200) return response;
-  return read_fence(responses::parse_json(response->body), fence);
+client_api::MaybeFailure call_for_fence(client::Client& client,
+                                        client_api::Call<responses::Fence> call, Fence& fence) {
+  const auto shown = send(client, std::move(call));
+  return shown ? read_fence(*shown, fence) : shown.failure();
 }
 
 Status change_fence(client::Client& client, const json::object& body, Fence& fence) {
-  const auto failure = call_for_fence(client, fence_request("/" + fence.id, body), fence);
-  return failure ? backup::status_of(*failure) : Status::ok();
+  const auto failure = call_for_fence(client, client_api::change_fence(fence.id, body), fence);
+  return failure ? client_api::status_of(*failure) : Status::ok();
 }
 
 }  // namespace
 
 bool Fence::is_loss() const { return holder == registry::kLossHolder; }
 
-backup::MaybeFailure list_fences(client::Client& client, FenceList& list, bool retries) {
+client_api::MaybeFailure list_fences(client::Client& client, FenceList& list, bool retries) {
   list = {};
-  client::Request request{"GET", "/v1/fences", {}, {}, {}};
-  request.retry = retries;
-  Result<client::Response> response = client.call(std::move(request));
-  if (!response || response->status != 200) return response;
-  const json::value document = responses::parse_json(response->body);
-  if (responses::find_list(document, "fences") == nullptr) return unexpected_fence_response();
-  list.epoch = responses::text_in(document, "epoch");
-  for (const json::value& item : responses::list_in(document, "fences")) {
+  const auto listed =
+      send(client, retries ? client_api::list_fences() : client_api::list_fences().once());
+  if (!listed) return listed.failure();
+  list.epoch = listed->epoch;
+  for (const responses::Fence& item : listed->fences) {
     if (auto failure = read_fence(item, list.fences.emplace_back())) return failure;
   }
   return std::nullopt;
 }
 
-backup::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
-                                  const std::string& holder, const std::string& note,
-                                  Fence& fence) {
+client_api::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
+                                      const std::string& holder, const std::string& note,
+                                      Fence& fence) {
   json::object body{{"holder", holder}, {"note", note}};
   if (!span.start.empty()) body["start_base64"] = encode_base64(span.start);
   if (!span.end.empty()) body["end_base64"] = encode_base64(span.end);
-  client::Request request = fence_request("", body);
-  request.retry = false;
-  return call_for_fence(client, std::move(request), fence);
+  return call_for_fence(client, client_api::create_fence(body).once(), fence);
 }
 
 Status take_fence_over(client::Client& client, const std::string& holder, Fence& fence) {
@@ -91,17 +78,16 @@ Status close_fence_to_reads(client::Client& client, const std::string& note, Fen
 }
 
 Status lift_fence(client::Client& client, const Fence& fence) {
-  const std::string target =
-      "/v1/fences/" + fence.id + "?holder=" + client::percent_encode(fence.holder);
-  const Result<client::Response> response = client.call({"DELETE", target, {}, {}, {}});
-  if (response && (response->status == 204 || backup::has_code(response, "no_such_fence"))) {
+  const Result<client::Response> response =
+      client.call(client_api::lift_fence(fence.id, fence.holder).request);
+  if (response && (response->status == 204 || client_api::has_code(response, "no_such_fence"))) {
     return Status::ok();
   }
-  return backup::status_of(response);
+  return client_api::status_of(response);
 }
 
-backup::MaybeFailure write_behind_fence(client::Client& client, const Fence& fence,
-                                        std::span<const PlannedWrite> writes) {
+client_api::MaybeFailure write_behind_fence(client::Client& client, const Fence& fence,
+                                            std::span<const PlannedWrite> writes) {
   json::array items;
   for (const PlannedWrite& write : writes) {
     json::object item{{"key_base64", encode_base64(write.key)}};
@@ -113,8 +99,9 @@ backup::MaybeFailure write_behind_fence(client::Client& client, const Fence& fen
     if (write.expires_ms != 0) item["expires_at_ms"] = write.expires_ms;
     items.push_back(std::move(item));
   }
-  Result<client::Response> response = client.call(fence_request(
-      "/" + fence.id + "/writes", {{"token", fence.token}, {"writes", std::move(items)}}));
+  const json::object body{{"token", fence.token}, {"writes", std::move(items)}};
+  Result<client::Response> response =
+      client.call(client_api::write_behind_fence(fence.id, body).request);
   if (response && response->status == 204) return std::nullopt;
   if (!response || response->status != 413 || writes.size() == 1) return response;
   if (auto failure = write_behind_fence(client, fence, writes.first(writes.size() / 2))) {

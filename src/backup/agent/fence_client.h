@@ -1,5 +1,5 @@
 #pragma once
-// The client of write fences (/v1/fences). The functions block, keep no state, and may be retried.
+// The client of write fences. The functions block, keep no state, and may be retried.
 
 #include <cstdint>
 #include <span>
@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "backup/agent/planned_write.h"
-#include "backup/failure.h"
 #include "base/span.h"
+#include "client/api/failure.h"
 #include "multiraft/client.h"
 
 namespace multiraft::agent {
@@ -39,13 +39,14 @@ struct FenceList {
   std::string epoch{};          ///< Of the cluster.
 };
 
-/// Below cluster version 7, it fails in a way that backup::is_too_old() recognizes.
-backup::MaybeFailure list_fences(client::Client& client, FenceList& list, bool retries = true);
+/// Below cluster version 7, it fails in a way that client_api::is_too_old() recognizes.
+client_api::MaybeFailure list_fences(client::Client& client, FenceList& list, bool retries = true);
 
 /// One attempt. It succeeds once all ranges enforce the fence. After a failure, the fence may
 /// exist.
-backup::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
-                                  const std::string& holder, const std::string& note, Fence& fence);
+client_api::MaybeFailure create_fence(client::Client& client, const KeySpan& span,
+                                      const std::string& holder, const std::string& note,
+                                      Fence& fence);
 // These set `fence` to its state afterwards. They fail with kConflict if it has another holder by
 // now, and with kNotFound if it has been lifted.
 Status take_fence_over(client::Client& client, const std::string& holder, Fence& fence);
@@ -57,7 +58,7 @@ Status close_fence_to_reads(client::Client& client, const std::string& note, Fen
 Status lift_fence(client::Client& client, const Fence& fence);
 
 /// Needs Phase::kAll. The writes are unconditional, and not atomic.
-backup::MaybeFailure write_behind_fence(client::Client& client, const Fence& fence,
-                                        std::span<const PlannedWrite> writes);
+client_api::MaybeFailure write_behind_fence(client::Client& client, const Fence& fence,
+                                            std::span<const PlannedWrite> writes);
 
 }  // namespace multiraft::agent

@@ -10,6 +10,7 @@
 #include "backup/node_clients.h"
 #include "backup/source.h"
 #include "backup/workers.h"
+#include "client/api/groups.h"
 #include "registry/types.h"
 
 namespace multiraft::agent {
@@ -25,15 +26,14 @@ constexpr size_t kGroupsAtOnce = 2;
 Status read_beginning(client::Client& client, GroupId group, backup::StateReader& reader) {
   Status stopped(StatusCode::kCancelled, "only the beginning is needed");
   Status taken;
-  client::Request request;
-  request.target = "/v1/groups/" + to_string(group) + "/backup?forward=1";
+  const auto call = client_api::download_group(to_string(group)).with_parameter("forward", "1");
   reader = backup::StateReader([&](const kv::Record&) { return stopped; });
-  const backup::Failure response = client.call(std::move(request), [&](std::string_view bytes) {
+  const client_api::Failure response = client.call(call.request, [&](std::string_view bytes) {
     taken = reader.append(bytes);
     return taken.is_ok();
   });
   if (!taken) return taken.code() == stopped.code() ? Status::ok() : taken;
-  return response && response->status == 200 ? reader.finish() : backup::status_of(response);
+  return response && response->status == 200 ? reader.finish() : client_api::status_of(response);
 }
 
 }  // namespace

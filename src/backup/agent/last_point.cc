@@ -18,7 +18,7 @@ class FirstCheckpoint final : public backup::FeedConsumer {
     return {StatusCode::kCancelled, "one point is enough"};
   }
   Status note_idle(const backup::Checkpoint& idle) override { return checkpoint(idle); }
-  void note_outage(const backup::Failure& /*failure*/) override {}
+  void note_outage(const client_api::Failure& /*failure*/) override {}
 
  private:
   ChainWriter& chain_;
@@ -37,9 +37,9 @@ Result<Point> save_last_point(Workplace& place, const ChainEnd& end) {
                                     .acknowledges = false,
                                     .takes_over = true,
                                     .reports_idle = true};
-  const backup::Failure failure =
+  const client_api::Failure failure =
       backup::FeedReader(*stream_client, *client, place.env, options, consumer).run(end.position);
-  if (!chain.has_chain() || chain.end().point.number == 0) return backup::status_of(failure);
+  if (!chain.has_chain() || chain.end().point.number == 0) return client_api::status_of(failure);
   const Point last = chain.end().point;
   // Without this file, `inspect` only takes the pause before the point for an interruption.
   (void)storage::write_small(place.storage, segment_directory(last.segment) + "/" + kLastFile, "");

@@ -1,23 +1,17 @@
 #include "backup/agent/live_keys.h"
 
-#include <absl/strings/numbers.h>
-
 #include <utility>
 
 #include "backup/agent/times.h"
-#include "backup/answers.h"
-#include "backup/change_reader.h"
-#include "backup/key_span.h"
 #include "base/field_codec.h"
+#include "client/api/keys.h"
+#include "client/api/streams.h"
 #include "kv/snapshot_format.h"
-#include "responses/json_fields.h"
 
 namespace multiraft::agent {
 
-LiveKeys::LiveKeys(client::Client& client, const KeySpan& span, const std::string& fence_token)
-    : client_(client),
-      target_("/v1/kv?limit=1000" + backup::span_query(span) +
-              (fence_token.empty() ? "" : "&fence=" + fence_token)) {}
+LiveKeys::LiveKeys(client::Client& client, KeySpan span, std::string fence_token)
+    : client_(client), span_(std::move(span)), fence_token_(std::move(fence_token)) {}
 
 Result<const LiveKey*> LiveKeys::front() {
   while (page_.empty() && !is_last_page_) MR_RETURN_IF_ERROR(read_page());
@@ -33,29 +27,25 @@ Status LiveKeys::for_each(absl::FunctionRef<Status(const LiveKey&)> visit) {
 }
 
 Status LiveKeys::read_page() {
-  const Result<client::Response> response =
-      client_.call({"GET", target_ + page_parameter_, {}, {}, {}});
-  if (!response) return response.status();
-  if (response->status != 200) return backup::problem_of(*response);
+  auto page = send(client_, within(span_, client_api::scan_keys("").with_parameter("limit", "1000"))
+                                .with_parameter("fence", fence_token_)
+                                .with_parameter("page_token", page_token_));
+  if (!page) return page.status();
   const auto malformed = [&] {
     return Status(StatusCode::kInternal,
-                  "the response from " + response->endpoint +
+                  "the response from " + page.response().endpoint +
                       " is not a valid list of keys; check the endpoint and any proxy");
   };
-  const boost::json::value page = responses::parse_json(response->body);
-  if (responses::find_field(page, "items") == nullptr) return malformed();
-  for (const boost::json::value& item : responses::list_in(page, "items")) {
-    backup::KeyChange listed = backup::KeyChange::from(item);
-    kv::Revision revision;
+  if (!page->items) return malformed();
+  for (responses::Item<responses::Owned>& item : *page->items) {
     const Result<uint64_t> expires_ms =
-        listed.expires_at.empty() ? Result<uint64_t>(0) : typed_time(listed.expires_at);
-    if (!expires_ms || !absl::SimpleAtoi(listed.etag, &revision.value)) return malformed();
-    page_.push_back(
-        {std::move(listed.key), std::move(listed.value), revision, kv::WallTime(*expires_ms)});
+        item.expires_at ? typed_time(*item.expires_at) : Result<uint64_t>(0);
+    if (!expires_ms || item.etag == 0) return malformed();
+    page_.push_back({std::move(item.key), std::move(item.value).value_or(""),
+                     kv::Revision(item.etag), kv::WallTime(*expires_ms)});
   }
-  const std::string token = responses::text_in(page, "next_page_token");
-  is_last_page_ = token.empty();
-  page_parameter_ = "&page_token=" + client::percent_encode(token);
+  page_token_ = page->next_page_token.value_or("");
+  is_last_page_ = page_token_.empty();
   return Status::ok();
 }
 

@@ -27,7 +27,7 @@ struct LiveKey {
 class LiveKeys {
  public:
   /// `client` outlives it. `fence_token` passes a fence that refuses reads, and may be empty.
-  LiveKeys(client::Client& client, const KeySpan& span, const std::string& fence_token);
+  LiveKeys(client::Client& client, KeySpan span, std::string fence_token);
 
   /// The next key in ascending order, or null at the end. Valid until pop().
   Result<const LiveKey*> front();
@@ -39,8 +39,9 @@ class LiveKeys {
   Status read_page();
 
   client::Client& client_;
-  const std::string target_;
-  std::string page_parameter_;
+  const KeySpan span_;
+  const std::string fence_token_;
+  std::string page_token_;
   bool is_last_page_ = false;
   std::deque<LiveKey> page_;
 };

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "backup/agent/catalog.h"
-#include "backup/retrying_client.h"
+#include "client/api/retry.h"
 
 namespace multiraft::agent {
 
@@ -42,10 +42,10 @@ Result<bool> is_recorded_location(env::Environment& env, client::Client& client,
   if (Record requested; record.has_checks) (void)request_point(client, record.name, requested);
   const uint64_t since_ms = std::max(record.now_ms, record.period.newest_ms);
   for (const auto until = env.clock().now() + kPatienceNs; env.clock().now() < until;) {
-    backup::wait_for(env, 250 * env::kMillisecond);
+    (void)client_api::pause(env, 250 * env::kMillisecond);
     std::optional<Record> later;
-    if (const backup::MaybeFailure failure = read_record(client, record.name, later)) {
-      return backup::status_of(*failure);
+    if (const client_api::MaybeFailure failure = read_record(client, record.name, later)) {
+      return client_api::status_of(*failure);
     }
     if (!later) break;
     if (later->period.newest_ms <= since_ms) continue;

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "backup/agent/conditional_writer.h"
-#include "backup/retrying_client.h"
 #include "backup/workers.h"
 #include "base/mutex.h"
 
@@ -28,15 +27,15 @@ Status write_plan(backup::Clients& clients, const RollbackPlan& plan, const Fenc
   std::atomic<bool> has_failed{false};
 
   const auto send = [&](client::Client& sender, const std::vector<PlannedWrite>& batch) -> Status {
-    backup::RetryingClient client(sender, env, kWritePatienceNs);
+    client_api::RetryingClient client(sender, env, clients.patience(kWritePatienceNs));
     const env::MonotonicTime deadline = env.clock().now() + kWritePatienceNs;
     for (;;) {
-      const backup::MaybeFailure failure =
+      const client_api::MaybeFailure failure =
           fence != nullptr ? write_behind_fence(client, *fence, batch)
                            : write_unless_changed(client, batch, clock.now_ms());
       if (!failure) return Status::ok();
-      const Status error = backup::status_of(*failure);
-      if (!backup::has_code(*failure, "no_space")) return error;
+      const Status error = client_api::status_of(*failure);
+      if (!client_api::has_code(*failure, "no_space")) return error;
       if (!plan.frees_space() || has_failed || env.clock().now() >= deadline) {
         return {StatusCode::kNoSpace, error.message()};
       }

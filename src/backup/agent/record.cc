@@ -1,17 +1,15 @@
 #include "backup/agent/record.h"
 
 #include <algorithm>
-#include <boost/json/serialize.hpp>
 #include <span>
 #include <utility>
 
 #include "backup/agent/times.h"
-#include "backup/answers.h"
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "base/utf8.h"
-#include "client/problem.h"
-#include "responses/backups.h"
-#include "responses/reader.h"
+#include "client/api/backups.h"
+#include "client/api/history.h"
 
 namespace multiraft::agent {
 namespace {
@@ -19,10 +17,6 @@ namespace {
 // The cluster refuses more.
 constexpr size_t kReportedGroupsMax = 64;
 constexpr size_t kReportedGapsMax = 32;
-
-std::string record_path(const std::string& name) {
-  return "/v1/backups/" + client::percent_encode(name);
-}
 
 /// Errors quote file names and the responses of other servers, so they may contain any bytes.
 std::string reportable(std::string_view text) {
@@ -93,21 +87,18 @@ Record record_from(const responses::BackupRecord& shown) {
   return record;
 }
 
-backup::MaybeFailure take_record(Result<client::Response> response, Record& record) {
-  if (!response || response->status != 200) return response;
-  Record read = record_from(responses::from_text<responses::BackupRecord>(response->body));
-  if (read.name.empty()) {
-    return Status(StatusCode::kInternal, response->endpoint +
-                                             " has not sent the record of a backup; check the "
-                                             "endpoint and any proxy before it");
+client_api::MaybeFailure take_record(client::Client& client,
+                                     client_api::Call<responses::BackupRecord> call,
+                                     Record& record) {
+  const auto shown = send(client, std::move(call));
+  if (!shown) return shown.failure();
+  // An agent must not give an id to a location that a downgraded cluster may still need.
+  if (shown->detailed == false) {
+    return Status(StatusCode::kUnavailable,
+                  "the records of backups need cluster version 6" MR_UPGRADE_ADVICE);
   }
-  record = std::move(read);
+  record = record_from(*shown);
   return std::nullopt;
-}
-
-client::Request json_request(const char* method, std::string path,
-                             const boost::json::object& body) {
-  return {method, std::move(path), {}, boost::json::serialize(body), "application/json"};
 }
 
 void put_seconds(boost::json::object& body, const char* name, std::optional<uint64_t> seconds) {
@@ -182,85 +173,82 @@ bool has_unknown_field(const Result<client::Response>& response) {
          response->body.find("unknown field") != std::string::npos;
 }
 
-backup::MaybeFailure send_event(client::Client& client, const std::string& name,
-                                const boost::json::object& event, Record& record) {
-  return take_record(client.call(json_request("POST", record_path(name) + "/events", event)),
-                     record);
+client_api::MaybeFailure send_event(client::Client& client, const std::string& name,
+                                    const boost::json::object& event, Record& record) {
+  return take_record(client, client_api::add_backup_event(name, event), record);
 }
 
 }  // namespace
 
-backup::MaybeFailure read_record(client::Client& client, const std::string& name,
-                                 std::optional<Record>& record) {
+client_api::MaybeFailure read_record(client::Client& client, const std::string& name,
+                                     std::optional<Record>& record) {
   record.reset();
   Record read;
-  backup::MaybeFailure failure =
-      take_record(client.call({"GET", record_path(name), {}, {}, {}}), read);
+  client_api::MaybeFailure failure = take_record(client, client_api::get_backup(name), read);
   if (!failure) record = std::move(read);
-  return failure && backup::has_code(*failure, "no_such_backup") ? std::nullopt : failure;
+  return failure && client_api::has_code(*failure, "no_such_backup") ? std::nullopt : failure;
 }
 
-backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records) {
-  Result<client::Response> response = client.call({"GET", "/v1/backups", {}, {}, {}});
-  if (!response || response->status != 200) return response;
-  const auto list = responses::from_text<responses::BackupRecords>(response->body);
+client_api::MaybeFailure list_records(client::Client& client, std::vector<Record>& records) {
+  const auto list = send(client, client_api::list_backups());
+  if (!list) return list.failure();
   records.clear();
-  for (const responses::BackupRecord& each : list.backups) records.push_back(record_from(each));
+  for (const responses::BackupRecord& each : list->backups) records.push_back(record_from(each));
   return std::nullopt;
 }
 
-backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record) {
-  const std::string path = record_path(report.name);
+client_api::MaybeFailure send_report(client::Client& client, const Report& report, Record& record) {
   boost::json::object body = all_fields(report);
   body["checks"] = check_fields(report);
-  Result<client::Response> response = client.call(json_request("PUT", path, body));
-  if (has_unknown_field(response)) {
-    body.erase("checks");
-    response = client.call(json_request("PUT", path, body));
-  }
-  return take_record(std::move(response), record);
+  client_api::MaybeFailure failure =
+      take_record(client, client_api::report_backup(report.name, body), record);
+  if (!failure || !has_unknown_field(*failure)) return failure;
+  body.erase("checks");
+  return take_record(client, client_api::report_backup(report.name, body), record);
 }
 
-bool is_turn_taken(const backup::Failure& failure) { return backup::has_code(failure, "conflict"); }
-
-bool is_wrong_location(const backup::Failure& failure) {
-  return backup::has_code(failure, "wrong_location");
+bool is_turn_taken(const client_api::Failure& failure) {
+  return client_api::has_code(failure, "conflict");
 }
 
-bool is_wrong_epoch(const backup::Failure& failure) {
-  return backup::has_code(failure, "wrong_epoch");
+bool is_wrong_location(const client_api::Failure& failure) {
+  return client_api::has_code(failure, "wrong_location");
 }
 
-bool is_wrong_head(const backup::Failure& failure) {
-  return backup::has_code(failure, "wrong_head");
+bool is_wrong_epoch(const client_api::Failure& failure) {
+  return client_api::has_code(failure, "wrong_epoch");
 }
 
-backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name) {
+bool is_wrong_head(const client_api::Failure& failure) {
+  return client_api::has_code(failure, "wrong_head");
+}
+
+client_api::MaybeFailure discard_unused_record(client::Client& client, const std::string& name) {
   std::optional<Record> record;
-  if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
+  if (client_api::MaybeFailure failure = read_record(client, name, record)) return failure;
   if (!record || !record->location_id.empty() || record->period.newest_ms != 0) return std::nullopt;
-  Result<client::Response> response = client.call({"DELETE", record_path(name), {}, {}, {}});
-  const bool is_gone =
-      (response && response->status == 204) || backup::has_code(response, "no_such_backup");
-  return is_gone ? backup::MaybeFailure() : std::move(response);
+  const client_api::MaybeFailure failure = send(client, client_api::delete_backup(name)).failure();
+  return failure && client_api::has_code(*failure, "no_such_backup") ? std::nullopt : failure;
 }
 
-backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record) {
+client_api::MaybeFailure request_base(client::Client& client, const std::string& name,
+                                      Record& record) {
   return send_event(client, name, {{"type", "base_requested"}}, record);
 }
 
-backup::MaybeFailure request_point(client::Client& client, const std::string& name,
-                                   Record& record) {
+client_api::MaybeFailure request_point(client::Client& client, const std::string& name,
+                                       Record& record) {
   return send_event(client, name, {{"type", "point_requested"}}, record);
 }
 
-backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record) {
+client_api::MaybeFailure accept_loss(client::Client& client, const std::string& name,
+                                     Record& record) {
   return send_event(client, name, {{"type", "loss_accepted"}}, record);
 }
 
-backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
-                                         const std::string& location_id, const std::string& error,
-                                         bool needs_base) {
+client_api::MaybeFailure report_verification(client::Client& client, const std::string& name,
+                                             const std::string& location_id,
+                                             const std::string& error, bool needs_base) {
   Record record;
   return send_event(client, name,
                     {{"type", error.empty() ? "verified" : "verify_failed"},
@@ -270,16 +258,14 @@ backup::MaybeFailure report_verification(client::Client& client, const std::stri
                     record);
 }
 
-backup::MaybeFailure expect_backup(client::Client& client, const std::string& source) {
+client_api::MaybeFailure expect_backup(client::Client& client, const std::string& source) {
   // The registry has made this record, unless a backup has begun or an operator has deleted it.
   const std::string name = "restored";
   std::optional<Record> record;
-  if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
+  if (client_api::MaybeFailure failure = read_record(client, name, record)) return failure;
   if (!record) return std::nullopt;
-  Result<client::Response> response = client.call(
-      json_request("PUT", record_path(name),
-                   {{"location", reportable(source)}, {"restored_from", "continuous"}}));
-  return response && response->status == 200 ? backup::MaybeFailure() : std::move(response);
+  const boost::json::object body{{"location", reportable(source)}, {"restored_from", "continuous"}};
+  return send(client, client_api::report_backup(name, body)).failure();
 }
 
 }  // namespace multiraft::agent

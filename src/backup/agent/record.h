@@ -1,5 +1,5 @@
 #pragma once
-// The client of the cluster's records of backups (/v1/backups). A record says what a location can
+// The client of the cluster's records of backups. A record says what a location can
 // restore, and health judges it. The functions block and keep no state.
 // All times are milliseconds since 1970 on the cluster's clock, and 0 means "none".
 
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "backup/failure.h"
+#include "client/api/failure.h"
 #include "multiraft/client.h"
 #include "multiraft/types.h"
 
@@ -139,41 +139,44 @@ struct Record {
 };
 
 /// `record` is nullopt if there is none of that name.
-backup::MaybeFailure read_record(client::Client& client, const std::string& name,
-                                 std::optional<Record>& record);
+client_api::MaybeFailure read_record(client::Client& client, const std::string& name,
+                                     std::optional<Record>& record);
 /// For an agent that cannot read its name from the location, and looks for its `location`.
-backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records);
+client_api::MaybeFailure list_records(client::Client& client, std::vector<Record>& records);
 
 /// Creates the record if there is none, and sets `record` to its state afterwards.
-backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record);
+client_api::MaybeFailure send_report(client::Client& client, const Report& report, Record& record);
 /// Another agent has the turn, or the cluster has too many records to add one.
-bool is_turn_taken(const backup::Failure& failure);
+bool is_turn_taken(const client_api::Failure& failure);
 /// The record expects another location id, until `backup forget` deletes it.
-bool is_wrong_location(const backup::Failure& failure);
+bool is_wrong_location(const client_api::Failure& failure);
 /// The cluster is not in the epoch of the report.
-bool is_wrong_epoch(const backup::Failure& failure);
+bool is_wrong_epoch(const client_api::Failure& failure);
 /// See Report::previous_head.
-bool is_wrong_head(const backup::Failure& failure);
+bool is_wrong_head(const client_api::Failure& failure);
 
 /// Deletes the record if it has neither a location id nor a restore point. An agent calls this
 /// for the name that it has guessed, when its location turns out to have another one.
-backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name);
+client_api::MaybeFailure discard_unused_record(client::Client& client, const std::string& name);
 
 // -- These need no turn, and create no record.
 
-backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
+client_api::MaybeFailure request_base(client::Client& client, const std::string& name,
+                                      Record& record);
 /// Needs a record with Record::has_checks.
-backup::MaybeFailure request_point(client::Client& client, const std::string& name, Record& record);
+client_api::MaybeFailure request_point(client::Client& client, const std::string& name,
+                                       Record& record);
 /// Ends the report of lost history, and of damage that needs no new base.
-backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record);
+client_api::MaybeFailure accept_loss(client::Client& client, const std::string& name,
+                                     Record& record);
 /// `error` is empty if the location is intact; with `needs_base`, it also requests a base.
 /// An empty `location_id` is that of a location of 0.4.0.
-backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
-                                         const std::string& location_id, const std::string& error,
-                                         bool needs_base = true);
+client_api::MaybeFailure report_verification(client::Client& client, const std::string& name,
+                                             const std::string& location_id,
+                                             const std::string& error, bool needs_base = true);
 
 /// After a full restore from the continuous backup at `source`: makes the lack of a backup degrade
 /// the cluster's health, instead of being a notice.
-backup::MaybeFailure expect_backup(client::Client& client, const std::string& source);
+client_api::MaybeFailure expect_backup(client::Client& client, const std::string& source);
 
 }  // namespace multiraft::agent

@@ -7,7 +7,9 @@
 #include "backup/agent/last_point.h"
 #include "backup/agent/overflow_file.h"
 #include "backup/agent/times.h"
-#include "client/problem.h"
+#include "backup/outage.h"
+#include "client/api/history.h"
+#include "client/api/streams.h"
 
 namespace multiraft::agent {
 namespace {
@@ -29,7 +31,7 @@ Recorder::Recorder(Workplace& place, backup::SnapshotHolder& snapshots)
       archiver_(place, snapshots),
       point_requests_(place, archiver_) {}
 
-backup::Failure Recorder::run() {
+client_api::Failure Recorder::run() {
   MR_RETURN_IF_ERROR(resume_chain());
   has_resumed_ = true;
   point_requests_.start();
@@ -46,7 +48,7 @@ backup::Failure Recorder::run() {
     }
     if (!chain_.has_chain()) {
       place_.reporter.note_activity();
-    } else if (backup::MaybeFailure failure = read_feed()) {
+    } else if (client_api::MaybeFailure failure = read_feed()) {
       return *failure;
     }
   }
@@ -102,7 +104,7 @@ void Recorder::publish_end() {
   end_ ? archiver_.note_point(end_->point) : archiver_.lose_chain();
 }
 
-backup::MaybeFailure Recorder::read_feed() {
+client_api::MaybeFailure Recorder::read_feed() {
   is_interrupted_ = false;
   is_caught_up_ = false;
   if (!reader_) {
@@ -119,25 +121,26 @@ backup::MaybeFailure Recorder::read_feed() {
                                         .has_heartbeats = true},
                     consumer);
   }
-  backup::Failure end = reader_->run(chain_.end().position);
+  client_api::Failure end = reader_->run(chain_.end().position);
   if (is_interrupted_ || is_finishing_) return std::nullopt;
-  const bool is_gone = backup::is_history_gone(end) || backup::has_code(end, "no_such_feed");
+  const bool is_gone =
+      client_api::is_history_gone(end) || client_api::has_code(end, "no_such_feed");
   if (std::exchange(is_out_of_room_, false) || is_gone) {
     place_.options.log(
         std::string(is_gone ? "the cluster no longer has" : "there is no room for") +
         " the changes after " + time_text(chain_.end().point.time_ms) +
-        ", so the next restore point will be a new base: " + backup::status_of(end).message());
+        ", so the next restore point will be a new base: " + client_api::status_of(end).message());
     chain_.abandon();
     reader_.reset();
     publish_end();
     return std::nullopt;
   }
-  if (backup::has_code(end, "feed_taken_over") || backup::has_code(end, "feed_in_use")) {
+  if (client_api::has_code(end, "feed_taken_over") || client_api::has_code(end, "feed_in_use")) {
     // It may have been an agent that has come and gone, so the location may end elsewhere now.
     place_.options.log("another consumer has taken the feed " + place_.identity.name);
     (void)place_.clients.pause(kRecorderPauseNs);
     place_.clients.stop();
-  } else if (backup::is_temporary(end)) {
+  } else if (backup::is_outage(end)) {
     note_outage(end);
   } else {
     return end;
@@ -148,16 +151,14 @@ backup::MaybeFailure Recorder::read_feed() {
 
 /// The feed keeps only the changes after its restart, so it comes before the snapshot. The reader
 /// makes it compact.
-backup::MaybeFailure Recorder::prepare_feed() {
-  const std::string path = "/v1/feeds/" + client::percent_encode(place_.identity.name);
-  Result<client::Response> response = client_->call({"PUT", path, {}, "{}", "application/json"});
-  if (!response || response->status != 200) return response;
-  response = client_->call({"POST", path + "/restart", {}, {}, {}});
-  return response && response->status == 204 ? backup::MaybeFailure() : std::move(response);
+client_api::MaybeFailure Recorder::prepare_feed() {
+  const std::string& name = place_.identity.name;
+  const auto feed = send(*client_, client_api::put_feed(name, boost::json::object()));
+  return feed ? send(*client_, client_api::restart_feed(name)).failure() : feed.failure();
 }
 
-backup::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& snapshot) {
-  backup::MaybeFailure failure = chain_.has_chain() ? std::nullopt : prepare_feed();
+client_api::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& snapshot) {
+  client_api::MaybeFailure failure = chain_.has_chain() ? std::nullopt : prepare_feed();
   if (!failure) failure = snapshots_.take({}, snapshot);
   if (failure) return failure;
   if (Status begun = chain_.begin_base(base, snapshot); !begun) return begun;
@@ -265,9 +266,9 @@ Status Recorder::note_idle(const backup::Checkpoint& checkpoint) {
   return is_due ? this->checkpoint(checkpoint) : Status::ok();
 }
 
-void Recorder::note_outage(const backup::Failure& failure) {
+void Recorder::note_outage(const client_api::Failure& failure) {
   if (std::exchange(is_outage_noted_, true)) return;
-  const std::string text = "waiting for the cluster: " + backup::status_of(failure).message();
+  const std::string text = "waiting for the cluster: " + client_api::status_of(failure).message();
   place_.reporter.note_result(Duty::kStream, {StatusCode::kUnavailable, text});
   place_.options.log(text);
 }

@@ -24,7 +24,7 @@ class Recorder final : private backup::FeedConsumer {
 
   /// Continues where the location ends, and runs until the turn ends, or until a failure that
   /// waiting cannot cure. Call it once.
-  backup::Failure run();
+  client_api::Failure run();
   /// Halts the stream, and saves a last point and the groups that have changed. The record has a
   /// `last_point_error` until that has succeeded. Call it once, on another thread, and end the turn
   /// afterwards.
@@ -41,9 +41,9 @@ class Recorder final : private backup::FeedConsumer {
   Result<std::optional<ChainEnd>> find_end(const Catalog& catalog);
   Status resume_chain();
   /// Follows the feed until a new segment or a new connection is needed.
-  backup::MaybeFailure read_feed();
-  backup::MaybeFailure begin_base(const RunId& base, backup::Snapshot& snapshot);
-  backup::MaybeFailure prepare_feed();
+  client_api::MaybeFailure read_feed();
+  client_api::MaybeFailure begin_base(const RunId& base, backup::Snapshot& snapshot);
+  client_api::MaybeFailure prepare_feed();
   /// Tells the other threads where the chain ends now.
   void publish_end();
 
@@ -54,7 +54,7 @@ class Recorder final : private backup::FeedConsumer {
   Status note_idle(const backup::Checkpoint& checkpoint) override;
   void note_connection() override { point_requests_.note_connection(); }
   bool wants_checkpoint() override { return point_requests_.needs_connection(); }
-  void note_outage(const backup::Failure& failure) override;
+  void note_outage(const client_api::Failure& failure) override;
 
   Workplace& place_;
   backup::SnapshotHolder& snapshots_;

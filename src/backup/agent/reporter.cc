@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backup/agent/times.h"
+#include "backup/outage.h"
 
 namespace multiraft::agent {
 namespace {
@@ -35,7 +36,8 @@ Reporter::Reporter(const backup::Clients& clients, const FollowOptions& options)
       client_(clients.make(kReportTimeoutMs)),
       thread_(clients.environment().start_executor("backup-report")) {}
 
-backup::MaybeFailure Reporter::send(std::optional<std::string> agent, const std::string& replaces) {
+client_api::MaybeFailure Reporter::send(std::optional<std::string> agent,
+                                        const std::string& replaces) {
   Report report;
   {
     const MutexLock lock(mutex_);
@@ -55,7 +57,7 @@ backup::MaybeFailure Reporter::send(std::optional<std::string> agent, const std:
   }
   Record record;
   const env::MonotonicTime sent_at = clock_.now();
-  backup::MaybeFailure failure = send_report(*client_, report, record);
+  client_api::MaybeFailure failure = send_report(*client_, report, record);
   const MutexLock lock(mutex_);
   if (failure || clock_.now() - accepted_at_ >= kMissedReportsMax * interval_ns_) ++interruptions_;
   if (!failure) accepted_at_ = sent_at;
@@ -73,10 +75,10 @@ void Reporter::announce(const std::string& name) {
   });
 }
 
-backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<void()> on_lost,
-                                       Inspect inspect) {
+client_api::MaybeFailure Reporter::acquire(const std::string& name, std::function<void()> on_lost,
+                                           Inspect inspect) {
   for (bool is_outage_noted = false;;) {
-    backup::MaybeFailure failure;
+    client_api::MaybeFailure failure;
     std::optional<Record> record;
     bool may_take = false;
     thread_->run_and_wait([&] {
@@ -86,7 +88,7 @@ backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<vo
     });
     // This may wait for the storage, so it must not hold up the thread.
     if (record) {
-      if (backup::MaybeFailure refusal = inspect(*record, may_take)) return refusal;
+      if (client_api::MaybeFailure refusal = inspect(*record, may_take)) return refusal;
     }
     bool is_active = false;
     thread_->run_and_wait([&] {
@@ -105,9 +107,9 @@ backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<vo
       restart_patience();
     });
     if (is_active) return std::nullopt;
-    if (failure && !backup::is_temporary(*failure)) return failure;
+    if (failure && !backup::is_outage(*failure)) return failure;
     if (failure && !is_outage_noted) {
-      options_.log("waiting for the cluster: " + backup::status_of(*failure).message());
+      options_.log("waiting for the cluster: " + client_api::status_of(*failure).message());
     }
     is_outage_noted = failure.has_value();
     if (Status paused = clients_.pause(kStandbyPollNs); !paused) return paused;
@@ -135,8 +137,8 @@ bool Reporter::is_free(const Record& record) {
   return true;
 }
 
-backup::MaybeFailure Reporter::try_to_acquire(const std::optional<Record>& record) {
-  backup::MaybeFailure failure = send(id_, record ? record->agent : "");
+client_api::MaybeFailure Reporter::try_to_acquire(const std::optional<Record>& record) {
+  client_api::MaybeFailure failure = send(id_, record ? record->agent : "");
   is_active_ = !failure;
   if (!failure || !is_turn_taken(*failure)) return failure;
   // Either another agent was faster, or the cluster has too many records to add this one.
@@ -166,12 +168,12 @@ Status Reporter::report() {
   // about the location before.
   if (clock_.now() - accepted_at_ >= kMissedReportsMax * interval_ns_) {
     std::optional<Record> record;
-    const backup::MaybeFailure unread = read_record(*client_, name_, record);
+    const client_api::MaybeFailure unread = read_record(*client_, name_, record);
     if (unread) {
       const MutexLock lock(mutex_);
       ++interruptions_;
       if (!are_writes_failing_) restart_patience();
-      return backup::status_of(*unread);
+      return client_api::status_of(*unread);
     }
     if (record && record->agent != id_) return give_up();
   }
@@ -181,7 +183,7 @@ Status Reporter::report() {
     is_vacant_ = clock_.now() >= vacates_at_;
   }
   if (is_vacant_ && !was_vacant) options_.log("there is no progress, so a standby may take over");
-  const backup::MaybeFailure failure = is_vacant_ ? send("", id_) : send(id_, "");
+  const client_api::MaybeFailure failure = is_vacant_ ? send("", id_) : send(id_, "");
   bool ignores_head = false;
   {
     const MutexLock lock(mutex_);
@@ -195,7 +197,7 @@ Status Reporter::report() {
     lost = Status(StatusCode::kCancelled,
                   "the cluster's record of this backup has changed, so the agent begins again");
   } else if (!is_turn_taken(*failure) && !is_wrong_location(*failure)) {
-    return backup::status_of(*failure);
+    return client_api::status_of(*failure);
   }
   return give_up();
 }

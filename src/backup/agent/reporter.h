@@ -16,8 +16,8 @@
 #include "backup/agent/layout.h"
 #include "backup/agent/record.h"
 #include "backup/clients.h"
-#include "backup/failure.h"
 #include "base/mutex.h"
+#include "client/api/failure.h"
 
 namespace multiraft::agent {
 
@@ -42,7 +42,7 @@ class Reporter {
  public:
   /// Gets the record whenever acquire() has read it, and whether the turn is about to be taken. A
   /// failure ends the wait.
-  using Inspect = absl::FunctionRef<backup::MaybeFailure(const Record&, bool is_free)>;
+  using Inspect = absl::FunctionRef<client_api::MaybeFailure(const Record&, bool is_free)>;
 
   /// The arguments outlive it.
   Reporter(const backup::Clients& clients, const FollowOptions& options);
@@ -56,8 +56,8 @@ class Reporter {
   /// Waits until no other agent has the turn. `on_lost` is called at most once, on another
   /// thread, when another agent has taken over, or the cluster has left the turn's history;
   /// never after release().
-  backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost,
-                               Inspect inspect);
+  client_api::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost,
+                                   Inspect inspect);
   /// From now on, the cluster accepts the reports of this turn only while it is in the epoch of
   /// `record`, and has the head that they have given it. `head` replaces that of `record`.
   void bind(const Record& record, Head head);
@@ -96,9 +96,9 @@ class Reporter {
   /// False while another agent has the turn of `record`, and keeps reporting.
   bool is_free(const Record& record);
   /// Nothing if it has become the active agent, or has to keep waiting.
-  backup::MaybeFailure try_to_acquire(const std::optional<Record>& record);
+  client_api::MaybeFailure try_to_acquire(const std::optional<Record>& record);
   /// Without `agent`, the report leaves the turn as it is.
-  backup::MaybeFailure send(std::optional<std::string> agent, const std::string& replaces);
+  client_api::MaybeFailure send(std::optional<std::string> agent, const std::string& replaces);
   Status report();
   void schedule_report();
   void restart_patience() MR_REQUIRES(mutex_);

@@ -9,6 +9,7 @@
 #include "backup/agent/rollback_note.h"
 #include "backup/agent/times.h"
 #include "backup/agent/undo_copy.h"
+#include "backup/outage.h"
 #include "backup/relation.h"
 #include "base/assert.h"
 
@@ -39,7 +40,7 @@ Rollback::Rollback(backup::Clients& clients, storage::Storage& location, PointSo
       options_(std::move(options)),
       target_(options_.scope.target()),
       plain_client_(clients.make()),
-      client_(*plain_client_, env_, kRollbackPatienceNs),
+      client_(*plain_client_, env_, clients.patience(kRollbackPatienceNs)),
       clock_(env_.clock()),
       saved_(env_, source, options_.scope, options_.temporary_directory),
       holder_(absl::StrCat("rollback-", absl::Hex(env_.random_u64(), absl::kZeroPad16))) {
@@ -106,10 +107,10 @@ Status Rollback::check_history(const FenceList& list) {
 Status Rollback::check(bool needs_fences) {
   FenceList list;
   // The client would retry 503 `upgrade_needed` until its timeout.
-  backup::MaybeFailure failure = list_fences(*plain_client_, list, /*retries=*/false);
-  if (failure && !backup::is_too_old(*failure)) failure = list_fences(client_, list);
+  client_api::MaybeFailure failure = list_fences(*plain_client_, list, /*retries=*/false);
+  if (failure && !client_api::is_too_old(*failure)) failure = list_fences(client_, list);
   if (failure) {
-    if (!backup::is_too_old(*failure)) return backup::status_of(*failure);
+    if (!client_api::is_too_old(*failure)) return client_api::status_of(*failure);
     if (needs_fences) {
       return rollback_refusal(
           "a rollback fences its keys, which needs cluster version 7. Finish the upgrade, or stop "
@@ -189,27 +190,23 @@ void Rollback::follow_location() {
 
 Status Rollback::set_fence() {
   const std::string note = note_before_writes({own_id(), options_.command});
-  const env::MonotonicTime deadline = env_.clock().now() + kRollbackPatienceNs;
   const auto set_creating = [this](bool is_creating) {
     const MutexLock lock(mutex_);
     return is_creating_fence_ = is_creating && state_ == State::kFencing;
   };
-  // This has its own retry loop, because a retry after abandon() would set the fence again.
-  while (set_creating(true)) {
+  client_api::Patience patience = clients_.patience(kRollbackPatienceNs);
+  patience.pause_min_ns = kFenceRetryNs;
+  patience.may_pass = backup::is_outage;
+  // Each attempt checks the state, because a retry after abandon() would set the fence again.
+  const client_api::MaybeFailure failure = retry(env_, patience, [&]() -> client_api::MaybeFailure {
+    if (!set_creating(true)) return std::nullopt;
     Fence fence;
-    const backup::MaybeFailure failure =
-        create_fence(*plain_client_, target_, holder_, note, fence);
+    client_api::MaybeFailure refusal = create_fence(*plain_client_, target_, holder_, note, fence);
     set_creating(false);
-    if (!failure) {
-      fence_ = std::move(fence);
-      break;
-    }
-    if (!backup::is_temporary(*failure) || env_.clock().now() >= deadline) {
-      return backup::status_of(*failure);
-    }
-    MR_RETURN_IF_ERROR(clients_.pause(kFenceRetryNs));
-  }
-  return Status::ok();
+    if (!refusal) fence_ = std::move(fence);
+    return refusal;
+  });
+  return failure ? client_api::status_of(*failure) : Status::ok();
 }
 
 Status Rollback::take_over() {
@@ -368,7 +365,7 @@ Result<RollbackSummary> Rollback::run(const Confirm& confirm) {
 
 Status Rollback::lift_own_fence() {
   const std::unique_ptr<client::Client> plain = clients_.make();
-  backup::RetryingClient client(*plain, env_, kRollbackPatienceNs);
+  client_api::RetryingClient client(*plain, env_, clients_.patience(kRollbackPatienceNs));
   for (;;) {
     bool may_appear = false;
     {
@@ -376,7 +373,7 @@ Status Rollback::lift_own_fence() {
       may_appear = is_creating_fence_;
     }
     FenceList list;
-    if (const auto failure = list_fences(client, list)) return backup::status_of(*failure);
+    if (const auto failure = list_fences(client, list)) return client_api::status_of(*failure);
     for (const Fence& fence : list.fences) {
       if (fence.holder.starts_with(holder_)) MR_RETURN_IF_ERROR(lift_fence(client, fence));
     }

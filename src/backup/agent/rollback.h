@@ -20,8 +20,8 @@
 #include "backup/clients.h"
 #include "backup/cluster_clock.h"
 #include "backup/progress.h"
-#include "backup/retrying_client.h"
 #include "base/mutex.h"
+#include "client/api/retry.h"
 
 namespace multiraft::agent {
 
@@ -128,7 +128,7 @@ class Rollback {
   const RollbackOptions options_;
   const KeySpan target_;
   const std::unique_ptr<client::Client> plain_client_;
-  backup::RetryingClient client_;
+  client_api::RetryingClient client_;
   backup::ClusterClock clock_;
   SavedKeys saved_;
   ClusterId cluster_;

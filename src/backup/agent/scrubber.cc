@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "backup/agent/damage.h"
-#include "backup/failure.h"
+#include "client/api/failure.h"
 
 namespace multiraft::agent {
 namespace {
@@ -170,9 +170,9 @@ Status Scrubber::report_result(const Catalog& catalog, bool is_end_of_pass) {
     const DamageSummary damage = summarize_damage(place_.storage, *problems);
     const bool needs_base =
         !damage.is_complete || needs_new_base(place_.storage, catalog, *problems);
-    const backup::MaybeFailure failure = report_verification(
+    const client_api::MaybeFailure failure = report_verification(
         *place_.clients.make(), place_.identity.name, place_.identity.id, damage.text, needs_base);
-    if (failure) return backup::status_of(*failure);
+    if (failure) return client_api::status_of(*failure);
   }
   is_report_owed_ = false;
   return Status::ok();

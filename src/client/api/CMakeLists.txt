@@ -1,6 +1,7 @@
 # The typed client of the tools: one function per route, and one loop that retries.
 mr_module(client_api COLD FOLDER client/api
-  PUBLIC access.h keys.h placement.h recovery.h
+  PUBLIC backups.h streams.h
+         access.h keys.h placement.h recovery.h
          call.h cluster.h failure.h groups.h history.h retry.h
   SOURCES call.cc failure.cc keys.cc retry.cc
   DEPS mr_responses mr_env mr_base Boost::json
