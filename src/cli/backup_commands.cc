@@ -11,7 +11,6 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
-#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "cli/backup_record_commands.h"
@@ -125,24 +124,10 @@ Exit run_save(Session& session, const Arguments& arguments) {
   if (!max_age) return session.refuse_usage(max_age.status().message());
   auto files = open_location(session.environment(), arguments);
   if (!files) return session.refuse_usage(files.status().message());
-  bool is_packed = !arguments.has("uncompressed") || arguments.has("key-file");
-  if (is_packed && !arguments.has("key-file")) {
-    const Result<uint64_t> version = backup::ask_cluster_version(session.client());
-    if (version.status().code() == StatusCode::kUnavailable)
-      return explain(session, version.status());
-    // A cluster that can still run an earlier release needs a backup that this release can read.
-    if (version && !has_feature(*version, Feature::kBackups)) {
-      is_packed = false;
-      Arguments uncompressed = arguments;
-      uncompressed.set("uncompressed", "");
-      files = open_location(session.environment(), uncompressed);
-      if (!files) return session.refuse_usage(files.status().message());
-    }
-  }
   CommandSnapshots snapshots(session, /*is_backup=*/true);
   backup::Saver::Options options;
   if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
-  options.is_packed = is_packed;
+  options.is_packed = !arguments.has("uncompressed") || arguments.has("key-file");
   options.parallel = *parallel;
   options.temporary_directory = temporary_directory();
   options.take_snapshot = [&](backup::Snapshot& taken) {

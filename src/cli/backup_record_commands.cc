@@ -13,7 +13,6 @@
 #include "backup/agent/record.h"
 #include "backup/agent/times.h"
 #include "backup/answers.h"
-#include "base/feature.h"
 #include "base/upgrade_advice.h"
 #include "client/api/history.h"
 #include "client/api/retry.h"
@@ -266,9 +265,6 @@ void report_verified(Session& session, const backup::Archive& saved,
                      const std::vector<Status>& problems) {
   const auto client = client_of_owner(session, saved.cluster, !problems.empty());
   if (!client) return;
-  const Result<uint64_t> version = backup::ask_cluster_version(*client);
-  if (!version) return warn_of_unreported(session, version.status().message());
-  if (!has_feature(*version, Feature::kBackupDetails)) return;
   std::optional<agent::Record> record;
   explain_unreported(session, agent::read_record(*client, "save", record));
   // The time identifies the backup even if another machine knows it by another path.

@@ -47,10 +47,6 @@ class Scheduler;
 class WriteWindows;
 }  // namespace multiraft::admission
 
-namespace multiraft::kv {
-struct RangeCut;
-}
-
 namespace multiraft::nodes {
 struct CutReport;
 }

@@ -25,7 +25,6 @@ struct TestLinks::Node {
   std::vector<keyspace::Router*> routers MR_GUARDED_BY(mutex);
   std::map<NodeId, std::weak_ptr<Node>> others MR_GUARDED_BY(mutex);
   size_t responses_to_lose MR_GUARDED_BY(mutex) = 0;
-  std::atomic<uint32_t> cluster_version{kNewestClusterVersion};
   std::atomic<size_t> requests{0};
 };
 
@@ -36,7 +35,7 @@ class TestLinks::WorkerPeers final : public keyspace::Peers {
   WorkerPeers(std::shared_ptr<Node> node, size_t worker)
       : node_(std::move(node)), worker_(worker) {}
 
-  uint32_t cluster_version() const override { return node_->cluster_version; }
+  uint32_t cluster_version() const override { return kNewestClusterVersion; }
   bool is_silent(NodeId) const override { return false; }
   std::string host_of(NodeId) const override { return "127.0.0.1"; }
   void ask(NodeId id, CallPayload request, int64_t timeout_ns, Done done) override {
@@ -99,8 +98,6 @@ void TestLinks::connect(NodeId id, TestLinks& other) {
   MutexLock lock(node_->mutex);
   node_->others[id] = other.node_;
 }
-
-void TestLinks::set_cluster_version(uint32_t version) { node_->cluster_version = version; }
 
 void TestLinks::lose_responses(size_t count) {
   MutexLock lock(node_->mutex);

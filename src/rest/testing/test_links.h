@@ -26,8 +26,6 @@ class TestLinks {
   void close();
 
   void connect(NodeId id, TestLinks& other);
-  /// The default is the newest version.
-  void set_cluster_version(uint32_t version);
   /// The next `count` requests of this node are executed, but their connections then break.
   void lose_responses(size_t count);
   /// The number of requests that this node has sent.
