@@ -235,7 +235,7 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   const std::string& code = problem.code;
   if ((options_.group.empty() && code == "no_such_path") || code == "method_not_allowed") {
     complain("the node at " + response.endpoint + " is too old for this request: upgrade it, " +
-             "or name an upgraded node with --endpoints");
+             "name an upgraded node with --endpoints, or use the multiraftctl of its release");
     return Exit::kUsage;
   }
   std::string text = problem.title;

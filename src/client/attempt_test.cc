@@ -145,6 +145,16 @@ TEST_F(AttemptTest, NodeOfAnOldRelease_GetsNoWrite_UntilItIsUpgraded) {
   EXPECT_EQ(call(put_once())->status, 204);
 }
 
+TEST_F(AttemptTest, ProxyThatRemovesTheOfferOfBundles_DoesNotMakeANodeOld) {
+  ScriptedServer& proxy = serve("proxy", {answer(204)});
+  proxy.fields = in_cluster("7");
+  proxy.probe_fields = "Multiraft-Served-By: 1\r\nMultiraft-Time: 7000000\r\n";
+  connect_to({"proxy"});
+  const auto response = call(put_once());
+  ASSERT_TRUE(response) << response.status().to_string();
+  EXPECT_EQ(response->status, 204);
+}
+
 TEST_F(AttemptTest, GivenCluster_IsNotConfirmedAgainForAHedge) {
   ScriptedServer& proxy = serve("a", {ScriptedServer::kSilence, answer(200)});
   proxy.fields = in_cluster("7") + "Server: nginx\r\n";

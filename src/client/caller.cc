@@ -65,11 +65,12 @@ policy::Refusal facts_of(const Request& request, const Response& response) {
           .may_retry = request.retry && !is_about_lost_keys(response)};
 }
 
-/// Since 0.5.0, a node sends Multiraft-Bundles with each response to GET /livez. A newer node in a
-/// cluster below version 6 refuses by itself what it cannot serve.
+/// A node of 0.3.0 or earlier sends neither header, and silently ignores those of our requests.
+/// One header alone proves nothing: a proxy may remove Multiraft-Bundles, and a node that is still
+/// joining names no cluster. Later releases refuse by themselves what they cannot serve.
 bool shows_old_release(const Response& liveness) {
   return liveness.status == 200 && !liveness.field("Multiraft-Served-By").empty() &&
-         liveness.field("Multiraft-Bundles").empty();
+         liveness.field("Multiraft-Cluster").empty() && liveness.field("Multiraft-Bundles").empty();
 }
 
 bool is_proxy_failure(const Response& response) {
@@ -256,8 +257,8 @@ bool Caller::may_start_new_rounds() const { return is_safe_at_any_time() && !sin
 /// The silent attempt stays open, because the request may simply take long.
 bool Caller::hedge(bool is_down) {
   if (!policy::has_room(open_.size()) || time_to_retry() <= 0) return false;
-  // A node of 0.3.0 ignores Multiraft-Timeout. If the deadline cut off its rejection of the new
-  // attempt, a write that was not applied would have an unknown outcome.
+  // Multiraft-Timeout does not limit the delays of a proxy or the network. If the deadline cut off
+  // the rejection of the new attempt, a write that was not applied would have an unknown outcome.
   const bool may_be_cut_off = last_response_ns_ >= time_to_retry();
   if (may_be_cut_off && !is_down && !changes_nothing(request_) && doubt_.empty()) return false;
   hedge_timer_.stop();
@@ -470,7 +471,7 @@ void Caller::prefer_next() {
   ++endpoints_given_up_;
 }
 
-/// A node of 0.3.0 waits seconds for a leader before it refuses. If the deadline cut off the next
+/// A slow proxy may delay the next refusal as much as this one. If the deadline cut off that
 /// attempt of a write, "not applied" would become "unknown". Only an endpoint not asked yet is
 /// worth that risk.
 void Caller::on_deferral(Response response) {
