@@ -262,10 +262,9 @@ def test_Version_AsJson():
 
 def test_Import_WithoutIdempotencyKeys_NeverResendsRowsInDoubt(tmp_path):
     (tmp_path / "rows.csv").write_text("key,value\na,1\nb,2\n")
-    mixed = answer(200, results=[{"status": 503}, {"status": 504, "outcome": "unknown"}])
-    for given in (NO_ANSWER, answer(502), mixed):
+    for given in (NO_ANSWER, answer(502)):
         done, requests = run(f"import {tmp_path}/rows.csv", given, group="")
-        assert [request.path for request in requests] == ["/v1/batch"]
+        assert [request.path for request in requests] == ["/v1/txn"]
         assert done.returncode == UNKNOWN and "may still be applied" in done.stderr
 
 

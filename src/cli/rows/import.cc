@@ -229,8 +229,7 @@ class Import {
         return session_.fail(sorted, "nothing was imported");
       }
     }
-    const bool has_idempotency = !alive.response.field("Multiraft-Time").empty();
-    const Exit exit = write_rows(before->rows, mark, has_idempotency || is_group);
+    const Exit exit = write_rows(before->rows, mark);
     // A script that retries with --continue must not overwrite what clients have written since.
     if (exit == Exit::kOk && continues) finished.write({total_});
     if (exit == Exit::kOk && !continues) mark.file().remove();
@@ -402,19 +401,18 @@ class Import {
     if (expired_++ == 0) first_expired_key_ = row.key;
   }
 
-  Exit write_rows(uint64_t skipped, const ImportMark& mark, bool as_transactions) {
+  Exit write_rows(uint64_t skipped, const ImportMark& mark) {
     ImportPipeline pipeline(session_, [&](uint64_t rows) {
       if (rows == total_) return;
       mark.write({rows, sorted_ ? RowOrder::kByKey : RowOrder::kOfFile});
       show_transfer(session_, rows, total_);
     });
-    ImportBatch batch(as_transactions);
+    ImportBatch batch;
     uint64_t passed = 0;
     const TakeRow write = [&](const Row& row, uint64_t number) {
       if (passed++ < skipped) return Exit::kOk;
       if (!batch.has_space_for(row)) {
-        const Exit sent =
-            pipeline.send(std::exchange(batch, ImportBatch(as_transactions)), passed - 1);
+        const Exit sent = pipeline.send(std::exchange(batch, ImportBatch()), passed - 1);
         if (sent != Exit::kOk) return sent;
       }
       if (const ExpiringRows::Last* later = expiring_.find_later(row.key, number)) {

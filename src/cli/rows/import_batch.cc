@@ -17,25 +17,9 @@ namespace {
 /// Below the 1 MiB that nginx accepts by default.
 constexpr size_t kBatchBytesMax = 1'000'000;
 
-/// Each range of a batch has its own outcome. One that is unknown outweighs all others.
-Exit exit_of_results(const std::string& body, std::string& why) {
-  const auto results =
-      responses::from_text<responses::BatchResults<responses::Owned>>(body).results;
-  if (results.empty()) {
-    why = "the response has no results";
-    return Exit::kFailure;
-  }
-  Exit exit = Exit::kOk;
-  for (const auto& result : results) {
-    // The results of a transaction have no status.
-    if (result.status == 0 || result.status == 204) continue;
-    const Exit own =
-        result.outcome == "unknown" ? Exit::kUnknown : exit_of(static_cast<int>(result.status));
-    if (exit != Exit::kOk && own != Exit::kUnknown) continue;
-    why = result.detail.value_or("");
-    exit = own;
-  }
-  return exit;
+bool has_results(const std::string& body) {
+  using Outcome = responses::TransactionResult<responses::Owned>;
+  return !responses::from_text<Outcome>(body).results.empty();
 }
 
 /// ASCII is sent as text, which costs the node less, unless escapes make it longer than base64.
@@ -84,10 +68,8 @@ Exit ImportBatch::send(Session& session) const {
 Exit ImportBatch::send(Session& session, std::span<const std::string> puts) const {
   const std::string list = absl::StrJoin(puts, ",");
   client::Request request =
-      is_transaction_
-          ? client_api::run_transaction(session.group(), "{\"then\":[" + list + "]}").request
-          : client_api::run_batch(session.group(), "{\"ops\":[" + list + "]}").request;
-  request.adds_idempotency_key = is_transaction_;
+      client_api::run_transaction(session.group(), "{\"then\":[" + list + "]}").request;
+  request.adds_idempotency_key = true;
   const absl::Time end = absl::Now() + absl::Milliseconds(4 * session.options().client.timeout_ms);
   for (;; absl::SleepFor(absl::Milliseconds(200))) {
     Result<client::Response> response = session.send_write(request);
@@ -99,11 +81,11 @@ Exit ImportBatch::send(Session& session, std::span<const std::string> puts) cons
       return first == Exit::kOk ? send(session, puts.subspan(puts.size() / 2)) : first;
     }
     const Answer answer = session.judge_write(std::move(response));
-    std::string why;
-    const Exit exit = answer ? exit_of_results(answer.response.body, why) : answer.exit;
-    if (exit != Exit::kUnavailable || answer.is_other_cluster || absl::Now() >= end) {
-      if (!why.empty()) session.complain(why);
-      return exit;
+    if (answer && !has_results(answer.response.body)) {
+      return session.fail(Exit::kFailure, "the response has no results");
+    }
+    if (answer.exit != Exit::kUnavailable || answer.is_other_cluster || absl::Now() >= end) {
+      return answer.exit;
     }
     session.choose_endpoint_again();
   }

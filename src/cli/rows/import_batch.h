@@ -13,13 +13,11 @@
 
 namespace multiraft::cli {
 
-/// A request without a response may still be applied, even after later ones. So rows in doubt are
-/// resent only under an idempotency key, which a transaction accepts and a batch does not.
+/// A request without a response may still be applied, even after later ones. So the rows are
+/// sent as a transaction, and resent only under its idempotency key.
 class ImportBatch {
  public:
   static constexpr size_t kRowsMax = 1'000;
-
-  explicit ImportBatch(bool is_transaction) : is_transaction_(is_transaction) {}
 
   bool has_space_for(const Row& row) const;
   void add(const Row& row, uint32_t ttl_seconds);
@@ -31,7 +29,6 @@ class ImportBatch {
  private:
   Exit send(Session& session, std::span<const std::string> puts) const;
 
-  bool is_transaction_;
   std::vector<std::string> puts_;  ///< As JSON.
   absl::flat_hash_set<size_t> key_hashes_;
   size_t bytes_ = 0;

@@ -53,9 +53,5 @@ inline Call<responses::TransactionResult<responses::Owned>> run_transaction(std:
   return {{"POST", keyspace_path(group) + "/txn", {}, std::move(json_text), "application/json"},
           {"the result of a transaction", "succeeded"}};
 }
-inline Call<responses::BatchResults<responses::Owned>> run_batch(std::string_view group,
-                                                                 std::string json_text) {
-  return {{"POST", keyspace_path(group) + "/batch", {}, std::move(json_text), "application/json"}};
-}
 
 }  // namespace multiraft::client_api
