@@ -34,7 +34,7 @@ bool Registration::check_version(const registry::RegistryView& view) {
                  "this node holds the cluster version at " + std::to_string(version));
   }
   // An older program must refuse the state directory before it opens anything.
-  if (files_.facts().cluster_version < version) {
+  if (must_save_version(hold, files_.facts().cluster_version, version)) {
     context_.log(raft::LogLevel::kInfo,
                  "the cluster works with version " + std::to_string(version));
     files_.change([version](state_dir::SavedIdentity& facts) { facts.cluster_version = version; },

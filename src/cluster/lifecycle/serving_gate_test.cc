@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "cluster/lifecycle/version_hold.h"
 #include "cluster/testing/fake_cluster.h"
 
 namespace multiraft::cluster {
@@ -92,6 +93,17 @@ TEST_P(ServingGateTest, WithoutALeaderOfTheRegistry_TheNodeFileOrAnotherNodeShow
   settle();
   EXPECT_LT(cluster_.view(2).cluster_version(), kMinimumServingVersion);
   EXPECT_EQ(wait_of(2), "");
+}
+
+TEST(VersionHold, NewMemberThatReplaysOldVersions_CanRestartAtAnyPoint) {
+  constexpr uint32_t kHold = kMinimumServingVersion;
+  uint32_t saved = 0;
+  for (uint32_t seen = kFirstClusterVersion; seen <= kHold; ++seen) {
+    if (must_save_version(kHold, saved, seen)) saved = seen;
+    EXPECT_TRUE(check_hold(kHold, saved)) << seen;
+  }
+  EXPECT_EQ(saved, kHold);
+  EXPECT_TRUE(must_save_version(0, 0, kFirstClusterVersion));
 }
 
 }  // namespace

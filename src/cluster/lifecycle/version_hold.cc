@@ -30,4 +30,11 @@ Status check_hold(uint32_t hold, uint32_t cluster_version) {
   return Status::ok();
 }
 
+bool must_save_version(uint32_t hold, uint32_t saved, uint32_t seen) {
+  // A new member replays the registry from its beginning. If it saved an old version on the way and
+  // then crashed, check_hold() would refuse its next start.
+  if (hold != 0 && saved == 0 && seen < kMinimumServingVersion) return false;
+  return saved < seen;
+}
+
 }  // namespace multiraft::cluster

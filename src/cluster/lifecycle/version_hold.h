@@ -14,6 +14,9 @@ namespace multiraft::cluster {
 /// The message of an error begins with the name of the setting.
 Status check_hold(uint32_t hold, uint32_t cluster_version = 0);
 
+/// Whether the node file, which has the version `saved`, must record the version `seen`.
+bool must_save_version(uint32_t hold, uint32_t saved, uint32_t seen);
+
 /// What a node with this hold registers. `cluster_version` is supported, or 0 if it is not known
 /// yet. A hold that the cluster has passed keeps it where it is.
 inline VersionRange versions_under_hold(const VersionRange& supported, uint32_t hold,
