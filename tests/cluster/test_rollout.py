@@ -14,7 +14,10 @@ case "$1 $2" in
   "get pod") cat "$3"; sed -i s/new,False/new,True/ "$3" ;;
   "delete pod") grep -q new,False multiraft-? && exit 1; echo new,False, >"$3"; echo "$3" >>log ;;
   *)
-    [[ $7 == node ]] && grep -q 0.2.0 "$2" && exit 2
+    if [[ $7 == cluster ]]; then
+      grep -q 0.4.0 "$2" && echo "cluster version  5" || echo "cluster version  6"
+      exit
+    fi
     echo "$9" >>log
     [[ $9 != 2 || $(grep -cx 2 log) -gt 1 ]] || exit 8 ;;
 esac
@@ -49,7 +52,7 @@ def test_Pods_AreDeletedOneByOne_EachAfterItsCheck(tmp_path, pods, steps):
 
 
 def test_PodsThatAreTooOldForARollingUpgrade_AreLeftAlone(tmp_path):
-    env = with_pods(tmp_path, ["0.2.0,True,"] * 3)
+    env = with_pods(tmp_path, ["0.4.0,True,"] * 3)
     done = subprocess.run([SCRIPT], cwd=tmp_path, env=env, capture_output=True, timeout=120)
     assert done.returncode == 1 and not (tmp_path / "log").exists()
     assert b"kubectl delete pod multiraft-2 multiraft-1 multiraft-0" in done.stderr
