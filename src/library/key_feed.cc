@@ -48,7 +48,7 @@ class ConsumedFeed final : public KeyFeed {
     } else if (access_ == KeyFeedAccess::kDefault && options.position.empty()) {
       // The restart comes first, so that the feed keeps every change after the first copy.
       MR_RETURN_IF_ERROR(restart());
-      // A program that was written for 0.4.0 may expect each key of that copy only once.
+      // Without further options, the first copy has each key only once.
       if (is_plain) return open_at_new_snapshot(keys);
     }
     return stream_.open_feed({name_, session_.number, options.progress, options.idle},

@@ -128,14 +128,11 @@ void send_views(Context& context, http::Exchange& exchange, const keyspace::Snap
     ranges[i].end = i + 1 < ranges.size() ? ranges[i + 1].start : "";
   }
   uint64_t view = context.cuts.keep(context.router, snapshot, ranges);
-  std::string text = "{\"ranges\":[";
+  responses::Cut cut;
   for (const service::KeyRange& range : ranges) {
-    if (text.back() != '[') text += ',';
-    api::append_number(text += '{', "id", range.id.value);
-    api::append_number(text += ',', "view", view++);
-    text += ",\"keeper\":" + to_string(context.service.node()) + "}";
+    cut.ranges.push_back({range.id.value, view++, context.service.node().value});
   }
-  send_json(exchange, text + "]}\n");
+  send_json(exchange, responses::body_text(cut));
 }
 
 /// Programs that use this route do not expect a limit on the rate of cuts. So if holds have used up

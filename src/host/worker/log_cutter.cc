@@ -178,7 +178,7 @@ void LogCutter::trim_if_idle(const raft::Raft& core) {
 
 bool LogCutter::trim_old(const raft::Raft& core) {
   if (old_through_ < log_.first_index()) return true;
-  // A leader of 0.3.0 does not say what the other members have.
+  // No leader has said yet what the other members have.
   if (core.role() != raft::Role::kLeader && common_ < log_.log_start().index) return true;
   const LogIndex applied = state_machine_.applied_index();
   const LogIndex unneeded = std::min({old_through_, applied, snapshot_floor(core)});

@@ -62,8 +62,8 @@ http::BodyPiece progress_event(std::string_view id_prefix, std::string_view id) 
 }
 
 /// A client resumes after the id of the last event that it got, so only the last change of an entry
-/// may have the entry's index. The others get the index before it, and not none: multiraftctl and
-/// the nodes of cluster version 2 skip a change without an id.
+/// may have the entry's index. The others get the index before it, and not none, because
+/// multiraftctl skips a change without an id.
 void append_numbered_events(TextWriter& out, std::string_view id_prefix,
                             std::span<const kv::Change> changes, bool is_last_complete = true) {
   for (size_t i = 0; i < changes.size(); ++i) {

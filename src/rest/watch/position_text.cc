@@ -15,8 +15,7 @@ namespace {
 
 using keyspace::WatchPosition;
 
-// Nodes of cluster version 2 read only the dotted form, and serve no watch beyond these limits.
-// Within them a client must be able to continue on such a node.
+// A position within these limits has the dotted form, and a larger one is packed.
 constexpr size_t kDottedRangesMax = 128;
 constexpr size_t kDottedBorderBytesMax = 8 * limits::kKiB;
 constexpr char kPackedMark = '~';
