@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "keyspace/testing/faulty_ranges.h"
+#include "kv/counter.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -201,6 +202,75 @@ void run_seeds(EngineKind kind, uint64_t seeds) {
 
 TEST(TransactionModel, UnderFaults_KeepsTheTotal) { run_seeds(EngineKind::kMemory, 240); }
 TEST(TransactionModel, UnderFaultsInRocksDb_KeepsTheTotal) { run_seeds(EngineKind::kRocks, 4); }
+
+// Each order renews a session and counts in "v" and "z". Only the sessions "u" and "y" exist.
+TEST(TransactionModel, StrictPutsUnderFaults_FailAsAWhole_OnlyForAMissingKey) {
+  std::array<int, 2> answers{};
+  for (uint64_t seed = 1; seed <= 60 && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    Bank bank(EngineKind::kMemory, seed);
+    FaultyRanges& world = bank.world;
+    for (const char* key : {"u", "y"}) world.ranges.run(key, kv::encode_put(key, "session"));
+    for (const char* key : {"v", "z"}) world.ranges.run(key, kv::encode_put(key, "0"));
+    world.faults = seed % 2 == 0 ? 0.04 : 0.005;
+    int sent = 0;
+    std::set<int> applied;
+    std::set<int> possible;
+    const auto send = [&](int number, size_t session, bool has_token) {
+      const std::array<std::string_view, 4> sessions = {"u", "y", "t", "x"};
+      const bool exists = session < 2;
+      const std::string token = has_token ? std::to_string(number) : "";
+      kv::Transaction order{{}, {{Op::kAdd, "v", {}, 0, 1}, {Op::kAdd, "z", {}, 0, 1}}, {}, token};
+      order.then[1].hides_sum = number % 2 == 0;
+      order.then.push_back({.kind = Op::kPut,
+                            .key = sessions[session],
+                            .value = "renewed",
+                            .keeps_ttl = true,
+                            .is_strict = true});
+      if (exists) possible.insert(number);
+      world.coordinator.router.transact(
+          world.coordinator.router.local_caller(), order,
+          [&, number, exists](const Answer& answer) {
+            if (!answer.is_ok()) return;
+            const kv::Outcome& outcome = answer.value().outcome;
+            ++answers[exists ? 1 : 0];
+            ASSERT_EQ(outcome.code, exists ? kv::ResultCode::kApplied : kv::ResultCode::kAddFailed);
+            if (exists) {
+              applied.insert(number);
+              return;
+            }
+            const auto failure = kv::operation_failure_of(outcome);
+            ASSERT_TRUE(failure);
+            EXPECT_EQ(failure->position, 2U);
+            EXPECT_EQ(failure->reason(), "precondition_failed");
+          });
+    };
+    bank.run(4 * env::kSecond, [&] {
+      bank.repeat(200 * env::kMillisecond, [&] {
+        const int number = ++sent;
+        const size_t session = world.random.below(4);
+        const bool has_token = world.random.chance(0.6);
+        send(number, session, has_token);
+        if (!has_token) return;
+        world.after(number % 3 == 0 ? env::kSecond : env::kMillisecond,
+                    [&, number, session] { send(number, session, true); });
+      });
+      bank.repeat(env::kSecond, [&] {
+        const std::string key = world.random.chance(0.5) ? "w" : "z";
+        if (world.ranges.descriptor(key).start != key) return world.ranges.split(key);
+        world.ranges.merge(key);
+      });
+    });
+    const auto count = [&](std::string_view key) {
+      return std::stoul(std::string((*world.ranges[key].get(key))->value.view()));
+    };
+    EXPECT_EQ(count("v"), count("z"));
+    EXPECT_GE(count("v"), applied.size());
+    EXPECT_LE(count("v"), possible.size());
+    for (const char* key : {"t", "x"}) EXPECT_FALSE(world.ranges[key].get(key)->has_value());
+  }
+  for (const int count : answers) EXPECT_GE(count, 60);
+}
 
 TEST(TransactionModel, FenceOfAnEarlierRelease_IsLifted) {
   Bank bank(EngineKind::kMemory, 1);
