@@ -61,8 +61,9 @@ type Op struct {
 	value []byte
 	by    int64
 	writeOptions
-	omitsSum bool
-	err      error
+	omitsSum    bool
+	replacesAdd bool // It is a put into which an earlier add was folded.
+	err         error
 }
 
 // OpGet reads a key.

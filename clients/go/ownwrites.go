@@ -24,7 +24,7 @@ func combined(first, second Op) (_ Op, err error) {
 	case second.kind == opAdd:
 		first.by, err = second.addTo(first.by)
 	default:
-		second.ttlSeconds = first.ttlSeconds
+		second.ttlSeconds, second.replacesAdd = first.ttlSeconds, true
 		return second, nil
 	}
 	return first, err

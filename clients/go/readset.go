@@ -60,6 +60,15 @@ func (r *readSet) comparisons() (compare []Compare, areConsistent bool) {
 	return compare, true
 }
 
+func (r *readSet) hasPassed(key string) bool {
+	for _, scan := range r.scans {
+		if scan.start <= key && key < scan.end {
+			return true
+		}
+	}
+	return false
+}
+
 func (r *readSet) spans() cover {
 	passed := make([]selector, len(r.scans))
 	for i, scan := range r.scans {

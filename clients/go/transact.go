@@ -145,7 +145,7 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 		return true, nil
 	}
 	t.omitSums()
-	outcome, err := t.timedKeyspace().txn(t.ctx, callTransact, TxnRequest{Compare: compare, Then: t.writes})
+	outcome, err := t.timedKeyspace().txn(t.ctx, callTransact, TxnRequest{Compare: compare, Then: t.toSend()})
 	if t.commitTime = clock() - began; err == nil && !outcome.Succeeded {
 		err = t.checkLocks()
 	}
@@ -170,6 +170,22 @@ func (t *Txn) omitSums() {
 		_, isRead := t.reads.etags[op.key]
 		op.omitsSum = op.kind == opAdd && !isRead && t.keyspace.group == ""
 	}
+}
+
+// toSend returns the operations of the commit. A node lets KeepTTL without TTL create only a key
+// that is compared or written before.
+func (t *Txn) toSend() (ops []Op) {
+	for _, op := range t.writes {
+		if _, isRead := t.reads.etags[op.key]; op.keepsTTL && op.ttlSeconds == 0 && !isRead {
+			if t.reads.hasPassed(op.key) {
+				op.keepsTTL = false // The count proves that the key is missing.
+			} else if op.replacesAdd {
+				ops = append(ops, OpAdd(op.key, 0))
+			}
+		}
+		ops = append(ops, op)
+	}
+	return ops
 }
 
 func (t *Txn) timedKeyspace() *Keyspace {

@@ -272,7 +272,11 @@ class Run final : public OptimisticTransaction {
   }
 
   Status add_writes(KeyTransaction& commit) {
-    for (auto& [key, own] : writes_) std::ranges::move(own, std::back_inserter(commit.then));
+    for (auto& [key, own] : writes_) {
+      // A key that a scan has found missing has no comparison, which keep_ttl needs to create it.
+      if (reads_.knows(key) && !reads_.item(key)) own.front().keep_ttl = false;
+      std::ranges::move(own, std::back_inserter(commit.then));
+    }
     if (commit.conditions.size() + commit.then.size() > limits::kTransactionItemsMax) {
       return too_many_items();
     }

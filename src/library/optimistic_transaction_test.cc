@@ -106,6 +106,34 @@ TEST_F(TransactionTest, TimeToLive_IsReadAndKept) {
   EXPECT_EQ(item_of(keys_.get("p")).ttl_seconds, std::nullopt);
 }
 
+TEST_F(TransactionTest, KeepTtl_CreatesOnlyAKeyThatTheRunHasReadOrWritten) {
+  const auto keep_after = [&](const std::function<void(Txn&)>& before) {
+    int runs = 0;
+    const Status status = run_transaction(keys_, [&](Txn& txn) {
+      ++runs;
+      before(txn);
+      txn.put("n", "7", {.keep_ttl = true});
+      txn.add("a", 1);
+      return Status::ok();
+    });
+    EXPECT_EQ(runs, 1);
+    EXPECT_EQ(item_of(keys_.get("n")).value, status ? "7" : "absent");
+    EXPECT_TRUE(keys_.erase("n"));
+    return status.code();
+  };
+  EXPECT_EQ(keep_after([](Txn& txn) { txn.add("n", 1); }), StatusCode::kOk);
+  EXPECT_EQ(keep_after([](Txn& txn) { txn.put("n", "1"); }), StatusCode::kOk);
+  EXPECT_EQ(keep_after([](Txn& txn) { txn.erase("n"); }), StatusCode::kOk);
+  EXPECT_EQ(keep_after([](Txn& txn) { EXPECT_TRUE(txn.get("n")); }), StatusCode::kOk);
+  EXPECT_EQ(keep_after([](Txn& txn) { EXPECT_TRUE(txn.scan({"c", "o"}, {})); }), StatusCode::kOk);
+  EXPECT_EQ(keep_after([](Txn& txn) {
+              EXPECT_TRUE(txn.scan({"c", "n"}, {}));
+            }),
+            StatusCode::kNotFound);
+  EXPECT_EQ(keep_after([](Txn&) {}), StatusCode::kNotFound);
+  EXPECT_EQ(item_of(keys_.get("a")).value, "5");
+}
+
 TEST_F(TransactionTest, Reads_SeeOwnWrites) {
   const auto function = [](Txn& txn) {
     txn.erase("b");

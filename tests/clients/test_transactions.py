@@ -4,7 +4,7 @@ import json
 import random
 
 import pytest
-from driver import REPLY_DEADLINE_S, step
+from driver import REPLY_DEADLINE_S, ClientError, step
 from fault_proxy import Fault, problem
 from harness import eventually
 
@@ -69,8 +69,8 @@ def test_RandomSteps_SeeAndLeaveWhatAModelDoes(drivers, cluster, prefix, group):
         else:
             number, ttl = str(rng.randint(-9, 9)), some(ttl=rng.randint(1, 9) * HOUR)
             key, keep = rng.choice(keys), some(keep_ttl=True)
-            if key not in stored and (key in model.items or not ttl):
-                keep = {}  # The commit would ask for the expiry time of a missing key.
+            if not (ttl or key in model.items or any(each.get("key") == key for each in steps)):
+                keep = {}  # The commit would fail, unless it happens to read the key.
             options = {"put": dict(value=number.encode(), **ttl, **keep),
                        "add": dict(by=number, **ttl), "delete": {}}
             steps.append(step(op, key, **options[op]))
@@ -85,13 +85,37 @@ def test_RandomSteps_SeeAndLeaveWhatAModelDoes(drivers, cluster, prefix, group):
         db.delete_prefix(prefix=prefix)
         for seed in range(25):
             rng, steps, expected = random.Random(seed), [], []
-            stored = set(model.items)
             for _ in range(16):
                 add_step()
             result, where = db.transact(steps=steps), (db.language, seed)
             assert result["runs"] == 1, where
             assert [Model.form_of(items) for items in result["reads"]] == expected, where
             assert Model.form_of(db.scan(prefix=prefix)) == model.scan(), where
+
+
+def test_KeepTtl_CreatesOnlyAKeyThatTheRunHasReadOrWritten(db, prefix):
+    key, other = prefix + b"k", prefix + b"other"
+    keep, add = step("put", key, b"7", keep_ttl=True), step("add", key, by="1")
+    for steps in (
+        [add, keep],
+        [add, step("put", key, b"6", keep_ttl=True, ttl=HOUR), add],
+        [step("put", key, b"1"), keep],
+        [step("delete", key), keep],
+        [step("get", key), keep],
+        [step("scan", prefix=prefix), keep],
+    ):
+        assert db.transact(steps=steps)["runs"] == 1, steps
+        assert Model.form_of(db.scan(prefix=prefix)) == [(key, b"7", 0)], steps
+        db.delete(key=key)
+    for steps in ([keep], [keep, add], [step("get", other), step("scan", prefix=other), keep]):
+        with pytest.raises(ClientError) as caught:
+            db.transact(steps=[*steps, step("put", other, b"")])
+        assert (caught.value.kind, caught.value.code) == ("ConditionFailed", "precondition_failed")
+        assert db.scan(prefix=prefix) == []
+    db.put(key=key, value=b"1", ttl=HOUR)
+    for steps in ([add, keep], [step("scan", prefix=prefix), keep], [keep]):
+        db.transact(steps=steps)
+        assert Model.form_of(db.scan(prefix=prefix)) == [(key, b"7", 1)], steps
 
 
 @pytest.mark.smoke

@@ -37,6 +37,7 @@ export class Transaction {
   readonly #readKeys = new Map<Name, Promise<void> | undefined>();
   readonly #requests: Promise<unknown>[] = [];
   readonly #writes = new Map<Name, Operation>();
+  readonly #begunWithAdd = new Set<Name>();
   readonly #locks = new Map<Lock, Operand>();
   readonly #waits: Wait[] = [];
   #hasUsedRefreshed = false;
@@ -197,7 +198,9 @@ export class Transaction {
   #write(key: Bytes, op: Op) {
     const name = nameOf(toKey(key));
     this.#checkRoom(this.#writes.has(name) ? 0 : 1);
-    this.#writes.set(name, combined(this.#writes.get(name), toOperation(op)));
+    const [earlier, write] = [this.#writes.get(name), toOperation(op)];
+    if (write.add && !earlier) this.#begunWithAdd.add(name);
+    this.#writes.set(name, combined(earlier, write));
   }
 
   async #read(names: Name[], fetch: (unread: Name[]) => Promise<void>): Promise<(Item | null)[]> {
@@ -310,7 +313,19 @@ export class Transaction {
     const writes = [...this.#writes];
     const isBlind = ([name, { add }]: [Name, Operation]) =>
       add && !this.#readKeys.has(name) && this.routes.group === undefined;
-    return writes.map((each) => isBlind(each) ? { add: { ...each[1].add!, sum: false } } : each[1]);
+    return writes.flatMap((each) =>
+      isBlind(each) ? { add: { ...each[1].add!, sum: false } } : this.#toSend(...each));
+  }
+
+  /** A node lets keep_ttl without ttl create only a key that is compared or written before. */
+  #toSend(name: Name, write: Operation): Operation[] {
+    const { put } = write;
+    if (!put?.keep_ttl || put.ttl || this.#readKeys.has(name)) return [write];
+    if (this.#reads.scans.some((scan) => contains(scan, name))) {
+      return [{ put: { ...put, keep_ttl: undefined } }]; // The count proves that it is missing.
+    }
+    const add = { key_base64: put.key_base64, by: "0" };
+    return this.#begunWithAdd.has(name) ? [{ add }, write] : [write];
   }
 
   #timedRoutes(): Routes {

@@ -3,6 +3,7 @@
 import math
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Generator, Iterable
+from dataclasses import replace
 from typing import NoReturn, Protocol, TypeVar
 
 from ._contention import Wait
@@ -33,6 +34,7 @@ class Run:
         self.reads = ReadSet()
         self.writes: dict[bytes, Op] = {}
         self.interruption: Exception | None = None  # What a signal handler has raised in a read.
+        self._begun_with_add: set[bytes] = set()
         self._leases: list[Lease] = []
         self._requests = 0
         self._waits: list[tuple[float, list[bytes] | Scanned]] = []
@@ -95,6 +97,8 @@ class Run:
 
     def write(self, write: Op) -> None:
         self.check_room(write.key not in self.writes)
+        if write.kind == "add" and write.key not in self.writes:
+            self._begun_with_add.add(write.key)
         self.writes[write.key] = combined(self.writes.get(write.key), write)
 
     def require(self, lock: object) -> None:
@@ -142,6 +146,7 @@ class Run:
         # A renewal changes the etag of a lock, but not its value.
         compare += [Compare.value(lease.key, lease.value) for lease in self._leases]
         blind_adds = self._blind_adds(operations)
+        operations = [each for write in operations for each in self._to_send(write)]
         keys = self.keys.with_hook(self._timed_hook) if self.keys.hook else self.keys
         if await keys.txn("transact", compare, operations, (), self.deadline, blind_adds):
             return True
@@ -150,6 +155,14 @@ class Run:
             if holder is None or holder.value != lease.value:
                 raise _lock_lost(lease)
         return False
+
+    def _to_send(self, write: Op) -> list[Op]:
+        """A node lets keep_ttl without ttl create only a key that is compared or written before."""
+        if not write.keep_ttl or write.ttl or write.key in self.reads.etags:
+            return [write]
+        if any(scan.span.start <= write.key < scan.span.end for scan in self.reads.scans):
+            return [replace(write, keep_ttl=False)]  # The count proves that the key is missing.
+        return [Op.add(write.key, 0), write] if write.key in self._begun_with_add else [write]
 
     def _has_read_one_state(self) -> bool:
         if self.has_used_refreshed:
