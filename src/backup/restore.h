@@ -3,6 +3,7 @@
 // further permissions, what gets the keys must still be empty.
 
 #include <atomic>
+#include <boost/json/fwd.hpp>
 #include <cstdint>
 #include <functional>
 #include <map>

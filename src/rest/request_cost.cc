@@ -42,7 +42,7 @@ RequestCost cost_of_request(const Route& route, size_t body_bytes) {
 WaitingRequest::WaitingRequest(const RouteMatch& path, http::RequestHead head,
                                std::string_view body)
     : path_(path), head_(std::move(head)), body_(body) {
-  static_assert(sizeof(void*) != 8 || sizeof(http::RequestHead) == 432,
+  static_assert(sizeof(void*) != 8 || sizeof(http::RequestHead) == 456,
                 "a new field that points into the request must be copied here");
   for (std::string_view* text :
        {&body_, &path_.name, &path_.item, &path_.query, &head_.target, &head_.host,
@@ -53,6 +53,7 @@ WaitingRequest::WaitingRequest(const RouteMatch& path, http::RequestHead head,
   }
   for (std::string_view& line : head_.if_match) own(line);
   for (std::string_view& line : head_.if_none_match) own(line);
+  for (std::string_view& host : head_.proxied_hosts) own(host);
   for (auto* field : {&head_.idempotency_key, &head_.idempotency_time, &head_.idempotency_retry,
                       &head_.timeout, &head_.leader_wait, &head_.reservation}) {
     if (*field) own(**field);
