@@ -33,7 +33,7 @@ class Peers {
   /// kUnknownOutcome: the connection broke, or no answer came in time.
   virtual void ask(NodeId node, CallPayload request, int64_t timeout_ns,
                    Callback<void(Result<CallPayload>)> done) = 0;
-  /// The same, and tells the node how long the request may wait there. Nodes of 0.3.0 ignore that.
+  /// The same, and tells the node how long the request may wait there.
   virtual void ask_within(host::PeerPatience, NodeId node, CallPayload request, int64_t timeout_ns,
                           Callback<void(Result<CallPayload>)> done) {
     ask(node, std::move(request), timeout_ns, std::move(done));

@@ -6,7 +6,7 @@
 namespace multiraft::nodes {
 
 /// The entry begins with this text, which is part of the report's format, and then names the
-/// stores. It is not a field of its own, so that nodes of version 0.2.0 show the problem too.
+/// stores.
 inline constexpr std::string_view kRefusedConnectionsPrefix =
     "etcd stores that have refused connections in the last minute: ";
 

@@ -45,8 +45,7 @@ struct SelfReport {
   std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
-  /// From 0.3.0: beyond this, its groups should keep fewer keys (kv::Stamp::saves_memory). From
-  /// cluster version 6 on: 1 if it lacks the space for kv::Stamp::keeps_long.
+  /// 1 if it lacks the space for kv::Stamp::keeps_long.
   uint64_t idempotency_ample_bytes = 0;
   /// A certificate expires soon, or its security files need attention.
   bool has_security_problems = false;

@@ -18,8 +18,7 @@ namespace multiraft::upkeep {
 /// One per node. Thread-safe.
 class RequestSpace {
  public:
-  /// To be called about every second, and only from Feature::kLongRetention on, because nodes of
-  /// 0.3.0 give the same field of their reports another meaning.
+  /// To be called about every second.
   void update(NodeId self, const kv::IdempotencyMemory& own, uint64_t disk_bytes_max,
               const registry::RegistryView& view, const nodes::ReportTable& reports);
   void describe(nodes::SelfReport& report) const;

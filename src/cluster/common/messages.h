@@ -34,7 +34,7 @@ struct JoinRequest {
   bool replaces_lost_disk = false;
   VersionRange versions = kSupportedVersions;
   /// The operator has named the lost disk, so it is replaced even if a group loses its majority.
-  /// Nodes of 0.3.0 cannot read this field, so it is set only in reply to a leader's objection.
+  /// It is set only in reply to a leader's objection.
   bool names_lost_disk = false;
   friend bool operator==(const JoinRequest&, const JoinRequest&) = default;
 };
@@ -140,7 +140,7 @@ struct RemnantsQuery {
   friend bool operator==(const RemnantsQuery&, const RemnantsQuery&) = default;
 };
 /// -> nothing. "Your copy of the registry should have this state by now." Only secure nodes send
-/// it. Nodes of 0.3.0 and earlier refuse this request and the next one as malformed.
+/// it.
 struct RegistryNotice {
   RegistryMark mark;
   friend bool operator==(const RegistryNotice&, const RegistryNotice&) = default;
@@ -158,14 +158,12 @@ struct SealOrder {
 struct RemnantsOrder {
   friend bool operator==(const RemnantsOrder&, const RemnantsOrder&) = default;
 };
-/// -> nothing, or why not. "Does your replica of the group have its state?" Nodes of 0.3.0 and
-/// earlier refuse this request as malformed, which the sender takes for a no.
+/// -> nothing, or why not. "Does your replica of the group have its state?"
 struct StateQuery {
   GroupId group;
   friend bool operator==(const StateQuery&, const StateQuery&) = default;
 };
-/// -> nothing, or why not. "Have you seen this cluster version, or a higher one?" Nodes of 0.4.0
-/// and earlier refuse this request as malformed.
+/// -> nothing, or why not. "Have you seen this cluster version, or a higher one?"
 struct VersionCheck {
   uint32_t version = 0;
   friend bool operator==(const VersionCheck&, const VersionCheck&) = default;

@@ -8,8 +8,7 @@
 
 namespace multiraft::cluster {
 
-/// `done` gets those of `nodes` that confirm their state within a few heartbeats. Nodes of 0.3.0
-/// and earlier never do.
+/// `done` gets those of `nodes` that confirm their state within a few heartbeats.
 void find_nodes_with_state(NodeContext& context, GroupId group, std::vector<NodeId> nodes,
                            Callback<void(std::vector<NodeId>)> done);
 

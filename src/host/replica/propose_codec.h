@@ -9,7 +9,7 @@
 namespace multiraft::host {
 
 /// Layout: leader u64, index u64, term u64, code u64, the cost u64 unless it is 0, data. On error:
-/// leader u64, then the text. Nodes of 0.3.0 and earlier cannot read a result with a cost.
+/// leader u64, then the text.
 SharedBytes encode_write_result(const WriteResult& result);
 /// `code` is that of the response. An answer that cannot be decoded is an unknown outcome.
 WriteResult decode_write_result(StatusCode code, std::string_view payload);

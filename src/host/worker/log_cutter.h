@@ -66,7 +66,7 @@ class LogCutter {
   /// The last entry that all members have, except those that this log can no longer serve. A leader
   /// sends it with its heartbeats, so that its successor has kept the same entries.
   LogIndex common_index(const raft::Raft& core);
-  /// A heartbeat of the leader has brought this value. Leaders of 0.3.0 and earlier send 0.
+  /// A heartbeat of the leader has brought this value.
   void set_common_index(LogIndex index) {
     // A restarted leader only assumes that an absent member is at the start of the leader's log. A
     // shorter log may well serve that member too, so it must not give the member up.
