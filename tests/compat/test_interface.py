@@ -14,6 +14,8 @@ from packing import releases_with, unpack
 INDEXES = re.compile(
     r"(GET /v1/groups\S* 200 field \S*\.(commit|applied|first_index|last_index|match|next)) number"
 )
+# This has always been a whole number, and its schema now says so.
+WHOLE_NUMBERS = re.compile(r"(route .*\.cpu_percent) number")
 # These were second names. The changelog of 0.6.0 names the ones that remain.
 REMOVED = re.compile(
     r"/v1/.*\.members\[\]\.progress |metric multiraft_log_(waits_for_room|sync_seconds_total) "
@@ -31,7 +33,7 @@ def tour():
 def test_Interface_HasLostNothing(tour, release):
     lines = (release / "interface.txt").read_text().splitlines()
     missing = {INDEXES.sub(r"\1 string", line) for line in lines if not REMOVED.search(line)}
-    missing -= tour.facts
+    missing = {WHOLE_NUMBERS.sub(r"\1 integer", line) for line in missing} - tour.facts
     assert len(lines) > 400
 
     def is_complete():

@@ -7,7 +7,7 @@ from archives import start
 from contents import get_json
 from dates import NEXT_DAY, Clock
 from harness import NOT_YET
-from packing import load_expected, releases_since_0_3, unpack
+from packing import BEFORE_0_5, load_expected, releases_since_0_3, unpack
 from recoveries import (
     BACKUP,
     GROUP,
@@ -59,14 +59,16 @@ def test_RecoveredCluster_KeepsCopies_AndRegainsVoters(cluster, is_isolated, rel
     unpack(release / f"{recipe.name}.tar.xz", cluster.folder)
     clock = Clock(cluster.folder, NEXT_DAY)
     one, two, three = add_nodes(cluster)
-    start([one, two], NEXT_DAY)
+    is_old = release.name in BEFORE_0_5  # Such a cluster serves only with all of its nodes.
+    start([one, two, three] if is_old else [one, two], NEXT_DAY)
     for old, new in zip(load_expected(cluster.folder)["copies"], copies_of(two), strict=True):
         assert old.items() <= new.items()
     assert target_at(one) == 3
     check_copies(cluster, clock, two)
 
-    three.env = one.env
-    three.start().wait_ready()
+    if not is_old:
+        three.env = one.env
+        three.start().wait_ready()
     check_copies(cluster, clock, three)
     assert one.ask("PUT", "/v1/placement", {"paused": False}).status == 200
     for group in (GROUP, SMALL_GROUP, STORE):

@@ -5,7 +5,7 @@ from contents import SHARDED, read_items
 from dates import NEXT_DAY, Clock
 from exports import start_node
 from harness import eventually
-from packing import BEFORE_0_3, load_expected, releases_since_0_3, releases_with, unpack
+from packing import BEFORE_0_5, load_expected, releases_since_0_3, releases_with, unpack
 from transactions import PARTIAL_BACKUP, RECIPES, Workload, add_nodes, wait_rows
 
 RELEASES = releases_with(f"{RECIPES[0].name}.tar.xz")
@@ -33,7 +33,7 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
         node.start()
     for node, transactions in zip(others, (1, len(undecided))):
         eventually(node.is_listening, f"node {node.id} listens")
-        if release.name not in BEFORE_0_3:  # An older cluster serves only with all of its nodes.
+        if release.name not in BEFORE_0_5:  # An older cluster serves only with all of its nodes.
             node.wait_ready()
         wait_rows(node, transactions * workload.locks, 0)
 
