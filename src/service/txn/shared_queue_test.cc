@@ -36,12 +36,13 @@ class SharedQueueTest : public ::testing::Test {
   void lock(char name, LockMode mode) { lock(name, {{}, {use_of("k", mode)}, {}}); }
   void write(char name, SharedBytes command, uint64_t reservation = 0) {
     executor_->run_and_wait([&] {
-      queue_.write(account_, range_, ranges_["k"].reader(), std::move(command),
-                   [this, name](const host::WriteResult& result) {
-                     outcomes_[name] = *kv::decode_outcome(result.result, {});
-                     ended_ += name;
-                   },
-                   {reservation, true});
+      queue_.write(
+          account_, range_, ranges_["k"].reader(), std::move(command),
+          [this, name](const host::WriteResult& result) {
+            outcomes_[name] = *kv::decode_outcome(result.result, {});
+            ended_ += name;
+          },
+          reservation);
     });
     env_.advance(1);
   }
