@@ -140,9 +140,12 @@ def test_an_interrupted_export_cannot_pass_for_a_whole_one(node, ctl, tmp_path, 
     assert (path.read_bytes(), [*tmp_path.iterdir()]) == (ctl("export", "--format", form), [path])
 
 
-def test_a_group_is_exported_in_several_reads_only_on_request(ctl):
+def test_a_group_is_exported_in_several_reads_only_on_request(ctl, tmp_path):
     ctl("-g", "1", "import", "-", data=numbered_table(1500))
     assert "--no-snapshot" in ctl("-g", "1", "export", "n/", status=2)
+    for group, status in ("1", 2), ("99", 3):
+        said = ctl("-g", group, "export", "n/", "--file", tmp_path / "n.jsonl", status=status)
+        assert "run the command again" not in said and not [*tmp_path.glob("n.jsonl*")]
     assert len(ctl("-g", "1", "export", "n/000").splitlines()) == 100
     assert len(ctl("-g", "1", "export", "n/", "--no-snapshot").splitlines()) == 1500
     ctl("-g", "1", "del", "--prefix", "n/")

@@ -250,6 +250,12 @@ Exit run_export(Session& session, const Arguments& arguments) {
     const Status published = file.publish();
     if (!published) exit = session.fail(Exit::kFailure, published.message());
   }
+  // The same command would be refused again, and the error has said what to change.
+  if (exit == Exit::kUsage || exit == Exit::kNotFound || exit == Exit::kNotAllowed) {
+    if (done.keys > 0) return session.fail(exit, "the export is not complete");
+    file.discard();
+    return exit;
+  }
   if (exit != Exit::kOk) {
     const bool can_continue = arguments.has("no-snapshot") || arguments.has("snapshot-id");
     return session.fail(exit, std::string("the export is not complete: run the command again") +

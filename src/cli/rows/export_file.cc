@@ -153,6 +153,11 @@ Status ExportFile::resume(const Exported& done) {
   return Status::ok();
 }
 
+void ExportFile::discard() {
+  mark_.remove();
+  unlink(partial_.c_str());
+}
+
 Status ExportFile::publish() {
   if (fsync(fileno(file_.get())) != 0) return export_file_error(partial_);
   MR_RETURN_IF_ERROR(env::check_close(fileno(file_.get()), partial_));

@@ -46,6 +46,8 @@ class ExportFile {
   std::FILE* stream() const { return file_.get(); }
   /// Gives the file its final name once its contents are durable.
   Status publish();
+  /// Removes the unfinished file and its record.
+  void discard();
 
  private:
   const std::string path_;
