@@ -104,8 +104,9 @@ Result<bool> GroupFetcher::fetch(const Order& order, StateReader& reader) {
                                    spool_obstacle.message() +
                                    ". Set TMPDIR to a directory with enough free space");
   }
-  return Status(last.code(),
-                last.message() + ". If that node is up, its log says why it cannot send the group");
+  return Status(last.code(), last.message() +
+                                 ". If that node is up, it may still be waiting for the group: "
+                                 "raise --timeout to get its reason, or read its log");
 }
 
 }  // namespace multiraft::backup
