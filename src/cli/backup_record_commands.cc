@@ -302,19 +302,19 @@ std::vector<Command> backup_record_commands() {
        {{"point", "", "save a restore point with all writes so far, instead of a base"},
         {"wait", "", "wait until it is saved"}},
        run_backup_now,
-       kUsesCluster},
+       kChangesCluster},
       {"backup accept-loss",
        "Makes health stop reporting the restore points that a backup has lost so far.",
        {{"NAME", "the name that backup list shows"}},
        {},
        run_accept_loss,
-       kUsesCluster},
+       kChangesCluster},
       {"backup forget",
        "Deletes the cluster's record of a backup and its agent's feed, but no files.",
        {{"NAME", "the name that backup list shows"}},
        {{"yes", "", "do not ask for confirmation"}},
        run_backup_forget,
-       kUsesCluster},
+       kChangesCluster},
   };
 }
 

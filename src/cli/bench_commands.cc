@@ -198,8 +198,7 @@ Exit check_keys_are_unused(Session& session) {
 
 Exit check_target(Session& session, const Arguments& arguments) {
   const Answer alive = session.read(client_api::get_livez());
-  const Exit exit = alive ? session.require_one_cluster(alive.response) : alive.exit;
-  return exit != Exit::kOk || arguments.has("overwrite") ? exit : check_keys_are_unused(session);
+  return !alive || arguments.has("overwrite") ? alive.exit : check_keys_are_unused(session);
 }
 
 Exit bench(Session& session, const Arguments& arguments, bool writes) {
@@ -265,7 +264,7 @@ std::vector<Command> bench_commands() {
        {},
        writes,
        run_bench_put,
-       kShowsGroup},
+       kShowsGroup | kChanges},
       {"bench get",
        "Measures reads, sent as fast as the cluster serves them.",
        {},

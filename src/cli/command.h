@@ -69,9 +69,13 @@ inline constexpr Uses kUsesNothing = 0;
 inline constexpr Uses kUsesCluster = 1;  ///< Otherwise its Session has no usable connection.
 inline constexpr Uses kUsesOutput = 2;   ///< It prints with the Session's show functions.
 inline constexpr Uses kUsesGroup = 4;    ///< It works on Session::group().
+/// It changes the cluster or a backup, so run_command() first refuses endpoints of two clusters.
+/// Single writes of keys must stay fast, and leave that to Session::send_write().
+inline constexpr Uses kChanges = 8;
+inline constexpr Uses kChangesCluster = kUsesCluster | kChanges;
 inline constexpr Uses kShowsCluster = kUsesCluster | kUsesOutput;
 inline constexpr Uses kShowsGroup = kShowsCluster | kUsesGroup;
-inline constexpr Uses kChangesGroup = kUsesCluster | kUsesGroup;
+inline constexpr Uses kChangesGroup = kChangesCluster | kUsesGroup;
 
 /// A combination of options that the command line refuses, because one of them would be ignored.
 /// `why` continues the message, and says what to do if that is not obvious.
@@ -103,6 +107,8 @@ struct Command {
   Uses uses;  ///< It has no default, so that the author of a command has to decide.
   std::vector<OptionRule> rules{};
 };
+
+Exit run_command(const Command& command, Session& session, const Arguments& arguments);
 
 /// All commands, in the order of the help.
 const std::vector<Command>& commands();

@@ -14,6 +14,21 @@ CommandLine parse(std::vector<const char*> words) {
   return parse_command_line(static_cast<int>(words.size()), words.data());
 }
 
+TEST(CommandLine, OnlyReadsAndWritesOfKeys_SkipTheCheckForOneCluster) {
+  const std::set<std::string_view> reading_verbs = {
+      "export", "get", "inspect", "list", "ok-to-stop", "revocations", "show", "status", "verify"};
+  const std::set<std::string_view> others = {
+      "add", "del", "events", "health", "operation wait", "put", "scan", "set-aside read",
+      "top", "txn", "watch",  "whoami"};
+  for (const Command& command : commands()) {
+    if ((command.uses & kUsesCluster) == 0) continue;
+    const std::string_view verb = command.name.substr(command.name.rfind(' ') + 1);
+    EXPECT_EQ((command.uses & kChanges) == 0,
+              reading_verbs.contains(verb) || others.contains(command.name))
+        << command.name;
+  }
+}
+
 TEST(CommandLine, Verb_WithArgumentsAndOptionsAnywhere) {
   for (const auto& words :
        std::vector<std::vector<const char*>>{{"--group", "7", "put", "k", "v", "--ttl", "5"},

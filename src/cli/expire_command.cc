@@ -149,7 +149,7 @@ Command expire_command() {
                {"dry-run", "", "show what would be deleted, but change nothing"},
                {"yes", "", "do not ask for confirmation"}}),
           run_expire,
-          kShowsCluster};
+          kShowsCluster | kChanges};
 }
 
 }  // namespace multiraft::cli

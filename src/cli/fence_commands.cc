@@ -103,7 +103,7 @@ std::vector<Command> fence_commands() {
            {{"half-applied", "", "even if the rollback has begun to change keys"},
             {"accept-loss", "", "let keys that have lost their last copy start empty"}},
            run_fence_lift,
-           kUsesCluster}};
+           kChangesCluster}};
 }
 
 }  // namespace multiraft::cli

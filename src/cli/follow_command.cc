@@ -217,7 +217,7 @@ Command follow_command() {
             "let a location that holds another history continue with this epoch of the cluster"},
            kParallelOption}),
       run_follow,
-      kUsesCluster,
+      kChangesCluster,
       {needs("allow-short-keep", {"keep"})}};
 }
 

@@ -115,7 +115,7 @@ std::vector<Command> group_commands() {
        {{"NODE", "the new leader, a voter; by default the best other voter is chosen", false}},
        {},
        run_leader_transfer,
-       kShowsGroup},
+       kShowsGroup | kChanges},
   };
 }
 

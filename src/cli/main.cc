@@ -57,7 +57,8 @@ int run(int argc, const char* const* argv) {
   access->names = std::make_shared<client::HostNames>();
   access->checks_release = true;
   Session session(std::move(*options), *env, std::move(*access));
-  const Exit exit = conclude_withdrawal(session, line.command->run(session, line.arguments));
+  const Exit exit =
+      conclude_withdrawal(session, run_command(*line.command, session, line.arguments));
   session.flush();
   return static_cast<int>(exit);
 }

@@ -5,10 +5,11 @@
 
 namespace multiraft::cli {
 
-/// Asks the endpoints after the one that has sent `first`, because the client has already passed
-/// over those before it. kWrongNode if one names another cluster, unless the user has given a
-/// cluster id. An endpoint that does not respond is no error.
-Status check_one_cluster(env::Environment& env, const client::Access& access,
-                         const client::Response& first);
+/// Asks the endpoints for their cluster, and keeps the clients of `access` to it. kWrongNode if two
+/// disagree, unless the user has given a cluster id. False if none has named a cluster.
+/// With `first`, it asks only those after its sender, because the client has passed over the
+/// others.
+Result<bool> check_one_cluster(env::Environment& env, const client::Access& access,
+                               const client::Response* first = nullptr);
 
 }  // namespace multiraft::cli

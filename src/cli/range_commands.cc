@@ -161,13 +161,13 @@ std::vector<Command> range_commands() {
        {{"KEY", "the first key of the upper part"}},
        {{"sticky", "SECONDS", "keep the boundary for this long even if the nodes run with -merge"}},
        run_range_split,
-       kShowsCluster},
+       kShowsCluster | kChanges},
       {"range release",
        "Lets automatic merges remove a boundary that was set manually.",
        {{"KEY", "the first key of a range", false}},
        {{"all", "", "release every boundary"}},
        run_range_release,
-       kShowsCluster},
+       kShowsCluster | kChanges},
   };
 }
 

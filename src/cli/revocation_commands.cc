@@ -183,7 +183,7 @@ std::vector<Command> revocation_commands() {
        {certificate},
        {{"note", "TEXT", "shown in the list; by default the certificate's common name"}},
        run_security_revoke,
-       kShowsCluster},
+       kShowsCluster | kChanges},
       {"security revocations",
        "Lists the revoked certificates.",
        {},
@@ -195,13 +195,13 @@ std::vector<Command> revocation_commands() {
        {},
        {},
        run_security_confirm,
-       kUsesCluster},
+       kChangesCluster},
       {"security reinstate",
        "Deletes a revocation, so that the certificate is accepted again.",
        {certificate},
        {},
        run_security_reinstate,
-       kUsesCluster},
+       kChangesCluster},
   };
 }
 

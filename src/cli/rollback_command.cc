@@ -330,7 +330,7 @@ Command rollback_command() {
            {"dry-run", "", "list the keys that would change, but fence and change nothing"},
            {"yes", "", "do not ask for confirmation"}})),
       run_rollback,
-      kShowsCluster,
+      kShowsCluster | kChanges,
       with_rollback_rules(
           {excludes("keep-existing", {"replace"}),
            needs("replace", {"to-prefix"}, "a rollback in place always replaces the keys")})};

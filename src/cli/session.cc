@@ -135,10 +135,16 @@ void Session::spread_load() {
   is_cluster_settled_ = true;
 }
 
-Exit Session::require_one_cluster(const client::Response& first) {
-  is_cluster_settled_ = true;
-  const Status checked = check_one_cluster(env_, access_, first);
-  return checked ? Exit::kOk : fail(Exit::kUnavailable, checked.message());
+Exit Session::require_one_cluster() {
+  const Result<bool> checked = check_one_cluster(env_, access_);
+  if (!checked) return fail(Exit::kUnavailable, checked.status().message());
+  is_cluster_settled_ = *checked;
+  return Exit::kOk;
+}
+
+Exit run_command(const Command& command, Session& session, const Arguments& arguments) {
+  const Exit checked = (command.uses & kChanges) != 0 ? session.require_one_cluster() : Exit::kOk;
+  return checked == Exit::kOk ? command.run(session, arguments) : checked;
 }
 
 Result<client::Response> Session::send_write(client::Request request) {
@@ -151,7 +157,7 @@ Result<client::Response> Session::send_write(client::Request request) {
     const bool is_usual = is_ordinary_write(request, options_.group) &&
                           alive->endpoint == access_.endpoints.front().to_string();
     if (!std::exchange(is_cluster_settled_, true) && !is_usual) {
-      MR_RETURN_IF_ERROR(check_one_cluster(env_, access_, *alive));
+      MR_RETURN_IF_ERROR(check_one_cluster(env_, access_, &*alive).status());
     }
   }
   return client_->call(std::move(request));
@@ -200,9 +206,11 @@ Exit Session::refuse_certificate(const std::string& why) {
               "the client certificate is revoked; ask an admin for a new one (" + why + ")");
 }
 
-void Session::parse(Answer& answer, const client_api::Shape& shape, Exit if_malformed) {
+void Session::parse(Answer& answer, const client_api::Shape& shape, client_api::TypeCheck has_types,
+                    Exit if_malformed) {
   if (!answer) return;
-  if (const auto failure = client_api::read_document(answer.response, shape, answer.document)) {
+  if (const auto failure =
+          client_api::read_document(answer.response, shape, has_types, answer.document)) {
     answer.exit = fail(if_malformed, client_api::status_of(*failure).message());
   }
 }

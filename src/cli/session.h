@@ -123,9 +123,8 @@ class Session {
   Answer judge(Result<client::Response> response);
   /// Those that the responses to this command have named, for conclude_withdrawal().
   UnconfirmedNodes take_unconfirmed() { return std::exchange(unconfirmed_, {}); }
-  /// For a command that writes many keys: refuses endpoints of two clusters, as send_write() does
-  /// for an administrative request. `first` is the response that has chosen the cluster.
-  Exit require_one_cluster(const client::Response& first);
+  /// Refuses endpoints of two clusters. If none responds, the command decides whether to wait.
+  Exit require_one_cluster();
   /// After a failure: the next write first looks for an endpoint that answers.
   void choose_endpoint_again() { has_chosen_endpoint_ = false; }
 
@@ -176,11 +175,12 @@ class Session {
   TypedAnswer<Response> typed(Answer answer, const client_api::Shape& shape, Exit if_malformed) {
     // The body of a response without fields may be a large value.
     if (!std::is_same_v<Response, client_api::NoFields> || !shape.what.empty())
-      parse(answer, shape, if_malformed);
+      parse(answer, shape, client_api::FieldTypes::match<Response>, if_malformed);
     auto value = responses::from_json<Response>(answer.document);
     return {std::move(answer), std::move(value)};
   }
-  void parse(Answer& answer, const client_api::Shape& shape, Exit if_malformed);
+  void parse(Answer& answer, const client_api::Shape& shape, client_api::TypeCheck has_types,
+             Exit if_malformed);
   Answer conclude(Result<client::Response> response, bool is_write);
   Exit explain(const client::Response& response, bool is_write);
 

@@ -140,7 +140,7 @@ std::vector<Command> set_aside_commands() {
        {node, {"COPY", "the id that set-aside list shows, or the word all"}},
        {{"yes", "", "do not ask for confirmation"}},
        run_delete_copies,
-       kUsesCluster},
+       kChangesCluster},
   };
 }
 

@@ -126,7 +126,7 @@ std::vector<Command> snapshot_commands() {
        {{"PREFIX", "only keys with this prefix", false}},
        {kStartOption, kEndOption, kSnapshotTtl},
        run_snapshot_create,
-       kShowsCluster},
+       kShowsCluster | kChanges},
       {"snapshot list",
        "Lists the snapshots with their user, age and space.",
        {},
@@ -138,13 +138,13 @@ std::vector<Command> snapshot_commands() {
        {kSnapshotArgument},
        {kSnapshotTtl},
        run_snapshot_renew,
-       kUsesCluster},
+       kChangesCluster},
       {"snapshot release",
        "Ends a snapshot, so that the cluster stops keeping old values for it.",
        {kSnapshotArgument},
        {},
        run_snapshot_release,
-       kUsesCluster},
+       kChangesCluster},
   };
 }
 

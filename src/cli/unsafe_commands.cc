@@ -314,14 +314,14 @@ std::vector<Command> unsafe_commands() {
         {"dry-run", "", "only show what would be done"},
         {"yes", "", "do not ask for confirmation"}},
        run_recover,
-       kShowsCluster},
+       kShowsCluster | kChanges},
       {"unsafe rebuild-registry",
        "Adds to the registry the groups and ranges that only their replicas know.",
        {},
        {{"dry-run", "", "only show what would be done"},
         {"yes", "", "do not ask for confirmation"}},
        run_rebuild,
-       kShowsCluster},
+       kShowsCluster | kChanges},
   };
 }
 

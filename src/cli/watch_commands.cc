@@ -174,7 +174,8 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
       return session.judge(response).exit;
     }
     json::value document;
-    if (client_api::read_document(response, poll.shape, document)) {
+    if (client_api::read_document(response, poll.shape,
+                                  client_api::FieldTypes::match<responses::Events>, document)) {
       if (!std::exchange(is_reported, true)) {
         const std::string status =
             response ? " (HTTP status " + std::to_string(response->status) + ")" : "";

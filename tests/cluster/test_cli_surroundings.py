@@ -3,6 +3,7 @@
 import subprocess
 import threading
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from harness import BIN, PORTS, STEADY, Cluster, Node, eventually
@@ -43,6 +44,39 @@ def test_ClusterId_KeepsAWriteFromAnotherCluster(new_cluster: NewCluster, ctl: L
     assert finish(ctl(ours, "--endpoints", f"{down_and_other},{ours[1].url}", *put))[0] == 0
     assert finish(ctl(ours, "get", "k"))[1] == "v"
     assert finish(ctl(other, "get", "k"))[0] == NOT_FOUND
+
+
+CHANGES = """
+    backup abandon, backup accept-loss b, backup expire DIR --keep 2d, backup follow DIR,
+    backup forget b, backup now b, backup restore DIR, backup rollback DIR --prefix k,
+    backup save DIR, bench put, elect e v, feed ack f 1, feed create f, feed delete f,
+    feed read f, fence lift 1, group create 7 1, group delete 7, group restore 7 1 DIR,
+    group set 7, import DIR, leader transfer 1, lock l, member add 2, member demote 2,
+    member promote 2, member remove 2, member set 1, node drain 1, node remove 1,
+    node undrain 1, operation cancel 1, placement force, placement pause, placement resume,
+    range merge 1, range move 1 1 2, range release 1, range split k, rule remove r, rule set r,
+    security confirm, security reinstate DIR, security revoke DIR, set-aside delete 1 1,
+    snapshot create, snapshot release 1, snapshot renew 1, snapshot take, token create ada,
+    token revoke ada 1, unsafe rebuild-registry, unsafe recover, user remove ada,
+    user set ada monitor"""
+
+
+def test_EndpointsOfTwoClusters_StopEveryChangingCommand(
+    new_cluster: NewCluster, ctl: Launcher, tmp_path: Path
+) -> None:
+    ours, other = new_cluster().start(1), new_cluster().start(1)
+    for line in CHANGES.split(","):
+        words = [tmp_path / "none" if word == "DIR" else word for word in line.split()]
+        status, _, err = finish(ctl(ours, "--endpoints", f"{other[1].url},{ours[1].url}", *words))
+        assert status == UNAVAILABLE and "lead to two clusters" in err, (line, err)
+    assert not (tmp_path / "none").exists()
+
+
+def test_Agent_WaitsWhileAllEndpointsAreDown(ctl: Launcher, tmp_path: Path) -> None:
+    down = f"127.0.0.1:{PORTS.take()},127.0.0.1:{PORTS.take()}"
+    agent = ctl([], "--endpoints", down, "--timeout", "1", "backup", "follow", tmp_path / "b")
+    with pytest.raises(subprocess.TimeoutExpired):
+        agent.wait(timeout=3)
 
 
 def test_EndpointsOfTwoClusters_StopAChange(new_cluster: NewCluster, ctl: Launcher) -> None:

@@ -193,8 +193,6 @@ class Import {
     // A cluster that cannot be reached at all is not waited for.
     const Answer alive = session_.call(client_api::get_livez());
     if (!alive) return alive.exit;
-    if (const Exit exit = session_.require_one_cluster(alive.response); exit != Exit::kOk)
-      return exit;
     const ImportMark mark(path_, checksum_,
                           std::to_string(total_) + " " +
                               client_api::keyspace_path(session_.group()) + " " + endpoints_text());
@@ -259,7 +257,8 @@ class Import {
       exit = find_repeated_key(key_bytes);
     }
     if (exit != Exit::kOk || refused_.empty()) return exit;
-    const std::vector<std::string> words(refused_.begin(), refused_.end());
+    std::set<std::string> words(accepted_.begin(), accepted_.end());
+    for (const std::string_view word : refused_) words.emplace(word);
     return session_.refuse_usage(
         "this could lose or misread data: correct the file, or allow it with --accept " +
         absl::StrJoin(words, ","));
@@ -489,7 +488,7 @@ Command import_command() {
             "allow the losses that a refusal has named, such as duplicate-keys,lost-flags"},
            {"continue", "", "skip the rows that an interrupted import has written"}},
           run_import,
-          kShowsGroup};
+          kShowsGroup | kChanges};
 }
 
 }  // namespace multiraft::cli

@@ -137,7 +137,7 @@ class TransferTest : public testing::Test {
     Session session(options, server_.env(), *client::prepare_access(server_.env(), options.client));
     testing::internal::CaptureStdout();
     testing::internal::CaptureStderr();
-    const Exit exit = line.command->run(session, line.arguments);
+    const Exit exit = run_command(*line.command, session, line.arguments);
     return {exit, testing::internal::GetCapturedStdout(), testing::internal::GetCapturedStderr()};
   }
   Ended succeed(const std::vector<std::string>& words) {
@@ -201,6 +201,15 @@ TEST_F(TransferTest, Tables_AsPeopleSaveThem_AreImported) {
   }
   succeed({"import", write_file(kTableInWindows1252), "--encoding", "windows-1252"});
   EXPECT_EQ(take_stored(), expected);
+}
+
+TEST_F(TransferTest, AdvisedAccept_IncludesTheWordsAlreadyGiven) {
+  const std::string path = write_file("key,value\na,1\na,2");
+  for (const char* given : {"duplicate-keys", "no-line-end"}) {
+    const std::string said = refusal_of({"import", path, "--accept", given});
+    EXPECT_NE(said.find("--accept duplicate-keys,no-line-end\n"), said.npos) << said;
+  }
+  succeed({"import", path, "--accept", "duplicate-keys,no-line-end"});
 }
 
 TEST_F(TransferTest, BadRow_IsNamed_AndNothingIsWritten) {

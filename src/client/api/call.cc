@@ -36,7 +36,7 @@ void add_key_parameter(client::Request& request, std::string_view name, std::str
 std::string segment(std::string_view name) { return "/" + client::percent_encode(name); }
 
 MaybeFailure read_document(const Result<client::Response>& response, const Shape& shape,
-                           json::value& document) {
+                           TypeCheck has_types, json::value& document) {
   // Nodes send no HTML pages. A proxy does, for example to ask for a password.
   if (!response || response->status / 100 != 2 ||
       response->field("Content-Type").starts_with("text/html")) {
@@ -44,7 +44,8 @@ MaybeFailure read_document(const Result<client::Response>& response, const Shape
   }
   document = responses::parse_json(response->body);
   if (shape.what.empty()) return std::nullopt;
-  if (has_shape(document, shape)) return std::nullopt;
+  if (has_shape(document, shape) && has_types(document.get_object(), shape.field))
+    return std::nullopt;
   document = nullptr;
   const std::string fault =
       responses::has_too_many_values(response->body)

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "client/api/failure.h"
+#include "client/api/field_types.h"
 #include "multiraft/client.h"
 #include "responses/reader.h"
 
@@ -65,16 +66,20 @@ client::Request make_request(std::string method, std::string target,
 /// "/a%2Fb" for "a/b".
 std::string segment(std::string_view name);
 
-/// Fails unless the status is 2xx and the body has that shape. Parses the body into `document`.
+/// FieldTypes::match() for the struct of a response.
+using TypeCheck = bool (*)(const json::object& object, std::string_view required);
+
+/// Fails unless the status is 2xx and the body has that shape and those types. Parses the body into
+/// `document`.
 MaybeFailure read_document(const Result<client::Response>& response, const Shape& shape,
-                           json::value& document);
+                           TypeCheck has_types, json::value& document);
 
 /// The struct of a successful response, or the failure.
 template <class Response = NoFields>
 class [[nodiscard]] Reply {
  public:
   Reply(Result<client::Response> response, const Shape& shape) {
-    failure_ = read_document(response, shape, document_);
+    failure_ = read_document(response, shape, FieldTypes::match<Response>, document_);
     if (failure_) return;
     value_ = responses::from_json<Response>(document_);
     response_ = std::move(*response);

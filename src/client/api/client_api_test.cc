@@ -60,6 +60,16 @@ TEST_F(TypedClientTest, AResponseOfAnotherShapeIsAPermanentFailure) {
   EXPECT_FALSE(is_temporary(*feeds.failure()));
 }
 
+TEST_F(TypedClientTest, AFieldOfAnotherTypeIsMalformed) {
+  for (const char* body :
+       {R"({"feeds":7})", R"({"feeds":null})", R"({"feeds":[7]})", R"({"feeds":[{"state":7}]})"}) {
+    client_.script = {success(body)};
+    EXPECT_EQ(send(client_, list_feeds()).status().code(), StatusCode::kInternal) << body;
+  }
+  client_.script = {success(R"({"feeds":[{"state":null,"later":7},{}]})")};
+  EXPECT_TRUE(send(client_, list_feeds()));
+}
+
 TEST_F(TypedClientTest, FollowsPageTokens) {
   client_.script = {success(R"({"snapshots":[{}],"next_page_token":"a+"})"),
                     success(R"({"snapshots":[{},{}]})")};

@@ -136,7 +136,7 @@ Exit Tool::run_main(const std::string& line) {
   Result<cli::Session::Options> options = cli::Session::read_options(parsed.arguments);
   MR_ASSERT(options.is_ok());
   cli::Session session(std::move(*options), *this, client::Access{{env::Address{"node", 9001}}});
-  return parsed.command->run(session, parsed.arguments);
+  return cli::run_command(*parsed.command, session, parsed.arguments);
 }
 
 void Tool::terminate() {
