@@ -295,28 +295,18 @@ std::string ZoneCensus::better_members(const registry::GroupRecord& group) const
 }
 
 void ZoneCensus::report_unknown_zones(std::vector<Problem>& problems) const {
-  if (zones_.nodes().empty()) return;
-  NameList unheard;
+  if (zones_.staying() < kZonesNeeded) return;
   NameList unlabelled;
   for (const registry::NodeRecord& node : replication_.registry().nodes()) {
-    if (node.state != registry::NodeState::kMember || !zones_.of(node.id).empty()) continue;
-    (zones_.labels(node.id) ? unlabelled : unheard).add(node.id);
+    if (node.state == registry::NodeState::kMember && zones_.of(node.id).empty()) {
+      unlabelled.add(node.id);
+    }
   }
-  // These are notices, because a rolling restart waits for the status "ok". The first problem ends
-  // with the upgrade, even if gossip is blocked, and the second one when the labels are added.
-  if (zones_.staying() + unheard.count() >= kZonesNeeded) {
-    add_problem(
-        problems, unheard,
-        {"zone_unknown", "nodes whose zone this node has not learned yet",
-         "Check that they run, and that this node can reach them",
-         "multiraftctl node show " + unheard.first(), /*is_outage=*/false, /*is_notice=*/true});
-  }
-  if (zones_.staying() >= kZonesNeeded) {
-    add_problem(problems, unlabelled,
-                {"zone_unknown", "nodes without a zone, which count as failing with every zone",
-                 "Add -labels zone=NAME to their flags, and restart them one at a time",
-                 "systemctl restart multiraft", /*is_outage=*/false, /*is_notice=*/true});
-  }
+  // This is a notice, because the rolling restart that adds the labels waits for the status "ok".
+  add_problem(problems, unlabelled,
+              {"zone_unknown", "nodes without a zone, which count as failing with every zone",
+               "Add -labels zone=NAME to their flags, and restart them one at a time",
+               "systemctl restart multiraft", /*is_outage=*/false, /*is_notice=*/true});
 }
 
 }  // namespace multiraft::service

@@ -200,14 +200,6 @@ TEST_F(ZonesTest, UnknownZone_NeverCountsAsSafe) {
   EXPECT_THAT(objections("c"), IsEmpty());
 }
 
-TEST_F(ZonesTest, LabelsThatWereNeverHeard_DoNotHoldUpAnUpgrade) {
-  start("abc", {3, 4});
-  nodes_[1].age_ms.reset();
-  EXPECT_EQ(assess().status(), "ok");
-  EXPECT_THAT(problems(), ElementsAre(HasSubstr("has not learned yet: 2")));
-  EXPECT_EQ(tolerance(), 0u);
-}
-
 TEST_F(ZonesTest, LabelsThatWereNeverHeard_ComeFromTheRegistry) {
   start("a-c");
   nodes_[1].age_ms.reset();
