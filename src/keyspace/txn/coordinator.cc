@@ -28,7 +28,7 @@
 #include "keyspace/txn/lock_free.h"
 #include "keyspace/txn/questions.h"
 #include "keyspace/txn/read_rounds.h"
-#include "kv/snapshot_format.h"
+#include "kv/command.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -161,7 +161,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   /// Gives the step the idempotency key.
   void identify(kv::Step& step) {
     step.token = plan_->transaction.token;
-    step.fingerprint = kv::crc64(plan_->bytes);
+    step.fingerprint = kv::fingerprint_of(plan_->bytes);
     // If no earlier attempt of this node can commit any more, its own time may be a new one.
     if (first_attempt_) {
       step.stamp = kv::Stamp{first_attempt_};
