@@ -84,6 +84,14 @@ void EpochKeeper::on_registry_changed() {
 
 std::string EpochKeeper::describe() const { return state_dir::encode_epoch_file({record()}); }
 
+bool EpochKeeper::expects_epoch() const {
+  const auto view = node_.controller().view();
+  const EpochRecord own = record_in_epoch(record(), view->epoch());
+  return has_feature(view->cluster_version(), Feature::kEpochs) &&
+         decide_about_copy(own, voting_nodes(*view, registry::kRegistryGroup), {{self_, own}}) ==
+             CopyVerdict::kNewHistory;
+}
+
 EpochRecord EpochKeeper::record() const {
   const MutexLock lock(mutex_);
   return record_;

@@ -43,6 +43,8 @@ class EpochKeeper {
   void on_registry_changed();
   /// The response to kEpochQuery.
   std::string describe() const;
+  /// True if this node's own evidence is enough for a new epoch, which has not begun yet.
+  bool expects_epoch() const;
 
  private:
   state_dir::EpochRecord record() const;

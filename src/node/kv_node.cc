@@ -173,7 +173,10 @@ void KvNode::connect_engine(NodeOptions& options) {
     const kv::RangeDescriptor range = kv::reader_of(state)->descriptor();
     if (range.kind == kv::RangeDescriptor::Kind::kStore) return LogIndex();
     const auto now_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
-    const uint64_t revision = kv::revision_by_clock(now_ms).value;
+    uint64_t revision = kv::revision_by_clock(now_ms).value;
+    // The new epoch raises the group to the clock. If it found the group there already, it would
+    // put it a step ahead, and so above the floor of the next start from the same copy.
+    if (epochs_.expects_epoch()) revision -= std::min(revision, 2 * kv::kCopyStep);
     return LogIndex(revision - std::min(revision, range.base));
   };
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());

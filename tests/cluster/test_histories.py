@@ -100,6 +100,11 @@ def put_copies_back(cluster: Cluster, directory: pathlib.Path) -> None:
         shutil.copytree(directory / str(node.id), node.state_dir)
 
 
+def revision_by_clock(unix_s: float) -> int:
+    """As in src/kv/revision_floor.h."""
+    return int((unix_s - 1_577_836_800) * 1000) * 4096
+
+
 def new_restore_flag() -> str:
     now = int(time.time())
     eventually(lambda: int(time.time()) > now, "the next second")
@@ -205,6 +210,8 @@ def test_ForcedNewCluster_FromACopy_LeavesTheFormerOneBehind(
         put_copies_back(cluster, tmp_path)
         node.start(["-force_new_cluster", *([] if is_first else [new_restore_flag()])]).wait_ready()
         seen.assert_left_behind(node)
+        # A group that is ahead of the clock would be above the floor of the next start.
+        assert max(write_all(node)) < revision_by_clock(time.time() + 60)
         assert position_of(node, None, "")[1] != history
         refused = node.request("PUT", "/v1/kv/a", b"v", {"Multiraft-Cluster": former})
         assert (refused.status, refused.json()["code"]) == (421, "wrong_cluster")
