@@ -100,10 +100,11 @@ def test_keys_survive_a_round_trip_in_constant_memory(node, ctl, tmp_path, name)
 
 @pytest.mark.parametrize("form", ["csv", "jsonl"])
 def test_odd_and_largest_keys_survive(node, ctl, form):
-    pairs = [(each.encode() or b"k", each.encode()) for each in ODD]
+    # One row looks like the header of a CSV file.
+    pairs = [(each.encode() or b"k", b"value" if each == "key" else each.encode()) for each in ODD]
     # Each zero has six bytes in JSON, which makes the longest line there is, and takes long.
     filler = b"\0" if KEYS > 100_000 else b"\xff"
-    pairs += [(b"key", b"value"), (b"\xff" * 4096, filler * (8 << 20)), (b"z", b'"' * (1 << 18))]
+    pairs += [(b"\xff" * 4096, filler * (8 << 20)), (b"z", b'"' * (1 << 18))]
     ctl("import", "-", data="\n".join(row(*pair) for pair in pairs).encode())
     before, text = digest(node, ""), ctl("export", "--format", form)
     ctl("del", "--prefix", "", "--yes")

@@ -22,6 +22,8 @@ def start_with(node, mounts):
     script = "".join(f"mount --bind {shlex.quote(str(own))} {at}; " for at, own in mounts.items())
     node.state_dir.mkdir()
     (node.state_dir / "reserve").touch()
+    if node.needs_init(node.command()):
+        (node.state_dir / "init").touch()
     command = ["unshare", "-m", "sh", "-ec", script + 'exec "$@"', "sh", *node.command()]
     node.process = launch([*command, "-log_segment_mb=13"], node.log_path)
     return node.wait_ready()
