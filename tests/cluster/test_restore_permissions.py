@@ -109,16 +109,26 @@ def test_NewCluster_GetsTheSavedUsersOnlyByChoice(
     assert contents(node)[b"monday"] == b"saved" and not grants_by_user(node)
 
 
-def test_OwnSavedBackup_BringsBackARemovedUserOnlyByChoice(
+def test_OwnSavedBackup_BringsBackNoUser_AndAClientCaOnlyByChoice(
         new_cluster: NewCluster, tmp_path: pathlib.Path) -> None:
-    node = one_node(new_cluster)
-    ctl(node, "user", "set", "leaver", "admin")
-    ctl(node, "put", "k", "v")
-    ctl(node, "backup", "save", tmp_path / "saved")
-    ctl(node, "user", "remove", "leaver")
-    said = restore(node, tmp_path / "saved", "--merge", status=4)
-    assert "revoked" in said and "--add-users" in said and not states(node)
-    restore(node, tmp_path / "saved", "--merge", "--no-users")
+    node = start_with_stores(new_cluster(flags=STEADY, security="strict"), 1)[1]
+
+    def run(*words: object, status: int = 0) -> str:
+        return ctl(node, "--security-dir", node.security.path, *words, status=status)
+
+    run("user", "set", "leaver", "admin")
+    run("security", "tenant", tmp_path / "tenant")
+    run("group", "create", 7, 1, "--etcd-port", PORTS.take(),
+        "--client-ca", tmp_path / "tenant/client-ca.crt")
+    run("backup", "save", tmp_path / "saved")
+    run("user", "remove", "leaver")
+    run("group", "delete", 7, "--yes")
+    words = ("backup", "restore", tmp_path / "saved", "--yes")
+    assert "the cluster that was saved" in run(*words, "--merge", "--add-users", status=4)
+    said = run(*words, "--only", 7, status=4)
+    assert "revoked" in said and "--add-users" in said and node.ask("GET", "/v1/groups/7").status == 404
+    run(*words, "--only", 7, "--add-users")
+    assert node.ask("GET", "/v1/groups/7").json()["etcd"]["client_ca"]
     assert not grants_by_user(node)
 
 
