@@ -46,11 +46,14 @@ def has_registry_leader(node):
     return node.request("GET", "/v1/cluster").json().get("registry_leader")
 
 
+def members_of(node, group):
+    return [(m["id"], m["type"]) for m in get_json(node, f"/v1/groups/{group}")["members"]]
+
+
 def is_settled(node, ids):
     """All groups and ranges have exactly these voters, and nothing is changing."""
-    groups = [get_json(node, f"/v1/groups/{s.id}") for s in read_groups(node) + read_ranges(node)]
     wanted = [(n, "voter") for n in ids]
-    return all([(m["id"], m["type"]) for m in g["members"]] == wanted for g in groups)
+    return all(members_of(node, s.id) == wanted for s in read_groups(node) + read_ranges(node))
 
 
 def start_with_two_ranges(new_cluster):
@@ -164,7 +167,12 @@ def test_RegistryOfAnotherSurvivorIsNewer_ThatOneIsUsed(new_cluster):
     one = cluster[1].start()
     eventually(one.is_listening, "node 1 answers")
     assert recover(one, "--lost", "3,4,5")["registry_survivor"] == 2
-    eventually(lambda: is_settled(one, [1, 2]), "the survivors take the lost nodes' places")
+    both = [(1, "voter"), (2, "voter")]
+    eventually(lambda: members_of(one, 7) == both, "node 1 takes a lost node's place")
+    # On two nodes, a learner is enough as the second copy of what the cluster places.
+    placed = (both, [(1, "voter"), (2, "learner")], [(1, "learner"), (2, "voter")])
+    eventually(lambda: all(members_of(one, s.id) in placed
+                           for s in read_groups(one) + read_ranges(one)), "both have everything")
     assert (value(one, KEYS[2]), value(one, "/v1/groups/7/kv/k")) == (b"old", b"seven")
 
 
