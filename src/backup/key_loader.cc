@@ -76,7 +76,8 @@ Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys, const kv::Load
     // If it has split meanwhile, the new range may have begun below the floor.
     const auto again = look_up(key);
     if (!again) return again.status();
-    if (!*raised || again->group != range->group) {
+    // The end of a range that lacks the key would skip keys, or lead back to earlier ones forever.
+    if (!*raised || again->group != range->group || !span_of(*again).contains(key)) {
       ++lookups;
       MR_RETURN_IF_ERROR(clients_.pause(kLookupPauseNs));
       continue;
