@@ -10,7 +10,6 @@
 #include "api/backup_json.h"
 #include "backup/agent/times.h"
 #include "backup/restore_json.h"
-#include "base/base64.h"
 #include "base/range_groups.h"
 #include "key_api.h"
 #include "kv/command.h"
@@ -315,7 +314,7 @@ class Handler : private Route {
       return respond(204);
     }
     if (!name().empty()) return std::nullopt;
-    const std::string key = decode_base64(parameter("key_base64")).value_or("");
+    const std::string key = key_parameter("key");
     json::array ranges;
     cluster_.view().ranges().for_each([&](const registry::RangeEntry& range) {
       if (!key.empty() && !range.contains(key)) return;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "backup/agent/times.h"
-#include "base/base64.h"
 #include "kv/stored_value.h"
 #include "responses/json_fields.h"
 
@@ -33,10 +32,8 @@ json::object describe_key(const std::string& key, const std::string& row) {
 }
 
 Response scan(const Cluster& cluster, const Route& route) {
-  const auto bound = [&](const std::string& name) {
-    return decode_base64(route.parameter(name + "_base64")).value_or("");
-  };
-  const KeySpan span{std::max(bound("start"), route.parameter("page_token")), bound("end")};
+  const KeySpan span{std::max(route.key_parameter("start"), route.parameter("page_token")),
+                     route.key_parameter("end")};
   if (!cluster.is_available(span)) return problem(503, "unavailable");
   const FenceRecord* const fence = cluster.fence_on(span, FencePhase::kAll);
   if (fence != nullptr && fence->token != leading_number(route.parameter("fence"))) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "http/uri.h"
 #include "responses/json_fields.h"
 
@@ -31,6 +32,11 @@ std::string Route::parameter(const std::string& parameter_name) const {
   std::string value;
   MR_ASSERT(http::percent_decode(query.substr(begin, query.find('&', begin) - begin), value));
   return value;
+}
+
+std::string Route::key_parameter(const std::string& parameter_name) const {
+  const std::string encoded = parameter(parameter_name + "_base64");
+  return encoded.empty() ? parameter(parameter_name) : decode_base64(encoded).value_or("");
 }
 
 Response respond(int status, std::string body) {

@@ -23,6 +23,8 @@ struct Route {
   }
   /// Empty if the query lacks it.
   std::string parameter(const std::string& parameter_name) const;
+  /// The same for a key, which may also come as `parameter_name`_base64.
+  std::string key_parameter(const std::string& parameter_name) const;
 
   const client::Request& request;
   std::vector<std::string> path;  ///< "", "v1", the collection, the name and the action.

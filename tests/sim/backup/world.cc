@@ -16,6 +16,8 @@ namespace {
 /// The longest pauses of an agent between two attempts are five minutes, and two can add up.
 constexpr int64_t kRecoveryNsMax = 12 * kMinute;
 constexpr int64_t kExitNsMax = 10 * kMinute;
+/// In Settings::unit_ns. The faults last for 30, and the wait for retention for up to 59.
+constexpr int64_t kRunUnitsMax = 300;
 
 class World {
  public:
@@ -56,7 +58,13 @@ class World {
       if (scene_.settings.schedule.is_calm && scene_.now_ns() > 2 * kMinute)
         judge_.expect_recent("nothing fails");
       check_refusals();
+      check_duration();
     }
+  }
+
+  void check_duration() {
+    if (scene_.now_ns() < kRunUnitsMax * scene_.settings.unit_ns) return;
+    scene_.fail("ENDLESS: the run continues; its replay shows which command has not exited");
   }
 
   void check_refusals() {
