@@ -411,22 +411,22 @@ TEST_F(KeyspaceTest, Feed_HasOneExclusiveConsumer_UntilAnotherTakesOver) {
 }
 
 TEST_F(KeyspaceTest, FirstCopy_ContinuesAtItsProgress) {
-  constexpr size_t kKeys = 40;
+  constexpr size_t kLargeKeys = 40;
   Keyspace keys = start_in_memory(1);
-  for (size_t i = 0; i < kKeys; ++i) {
+  for (size_t i = 0; i < kLargeKeys; ++i) {
     value_of(keys.put(std::to_string(i), std::string(100 * limits::kKiB, 'v')));
   }
   ASSERT_TRUE(keys.create_feed("f", {}));
   KeyFeedOptions stored{.access = KeyFeedAccess::kExclusive, .progress = true};
   std::unique_ptr<KeyFeed> feed = value_of(keys.feed("f", stored));
   const std::vector<KeyEvent> part = events_until(*feed, KeyEvent::Kind::kProgress, has_changes(1));
-  ASSERT_LT(changes_in(part).size(), kKeys);
+  ASSERT_LT(changes_in(part).size(), kLargeKeys);
   stored.position = part.back().position;
   stored.consumer = feed->consumer();
   ASSERT_TRUE(feed->ack(stored.position));
   feed = value_of(keys.feed("f", stored));
   const std::vector<KeyEvent> rest = events_until(*feed, KeyEvent::Kind::kCheckpoint);
-  EXPECT_EQ(changes_in(part).size() + changes_in(rest).size(), kKeys);
+  EXPECT_EQ(changes_in(part).size() + changes_in(rest).size(), kLargeKeys);
 }
 
 TEST_F(KeyspaceTest, WatchOfEvents_SaysWhereItIs) {

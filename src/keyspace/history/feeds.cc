@@ -166,7 +166,7 @@ void Feeds::list(const Caller& caller, Router::Done<std::vector<FeedStatus>> don
     if (auto refused = service::authorize(caller, auth::Role::kMonitor)) return done({{*refused}});
   }
   ranges_.service.administration().list_feeds(
-      [&ranges = ranges_, caller, done = std::move(done)](const service::FeedList& list) mutable {
+      [caller, done = std::move(done)](const service::FeedList& list) mutable {
         std::vector<FeedStatus> visible;
         for (size_t i = 0; i < list.feeds->size(); ++i) {
           const registry::FeedRecord& feed = (*list.feeds)[i];
