@@ -326,8 +326,9 @@ TEST_F(TransferTest, Guess_GetsANote_AndIsRefusedIfItMayLoseData) {
   for (const auto& each : cases) {
     std::vector<std::string> words = {"import", write_file(each.input)};
     if (!each.risk.empty()) {
+      EXPECT_THAT(refusal_of({"import", words[1]}), HasSubstr("--accept " + each.risk + "\n"));
       EXPECT_THAT(refusal_of({"import", words[1], "--accept", "lost-flags"}),
-                  HasSubstr("--accept " + each.risk + "\n"));
+                  HasSubstr("lost-flags"));
       EXPECT_THAT(take_stored(), IsEmpty());
       words.insert(words.end(), {"--accept", each.risk});
     }
