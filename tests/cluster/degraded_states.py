@@ -124,7 +124,8 @@ class Site:
         self.second.kill()
         identity = (self.second.state_dir / "node").read_bytes()
         cluster, _, *uuid = struct.unpack_from("<4Q", identity, 13)
-        hello = raft_wire.hello(raft_wire.MESSAGES, cluster, 2, 3, state=uuid, boot_count=2, version=0)
+        hello = raft_wire.hello(
+            raft_wire.MESSAGES, cluster, 2, 3, state=uuid, boot_count=2, version=0)
         # Its log must not seem to have lost anything, so it ends far ahead. No address follows.
         payload = hello[20:-8] + struct.pack("<IQII", 1, 1 << 40, 0, version)
         peer = self.stack.enter_context(raft_wire.RaftConnection(self.tested.raft_port))

@@ -194,7 +194,8 @@ def test_LocalProxy_MakesNoRemoteClientLocal(new_cluster, flags):
     ]:
         answer = node.request("GET", "/v1/cluster", headers=headers)
         with contextlib.closing(store.connect(1)) as connection:
-            read = http_client.exchange(connection, "POST", "/v3/kv/range", {"key": "aw=="}, headers)
+            read = http_client.exchange(
+                connection, "POST", "/v3/kv/range", {"key": "aw=="}, headers)
         expected = (403, 401) if is_remote and not flags else (200, 200)
         assert (answer.status, read.status) == expected, headers
         assert node.request("GET", "/livez", headers=headers).status == 200

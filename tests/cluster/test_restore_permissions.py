@@ -126,7 +126,8 @@ def test_OwnSavedBackup_BringsBackNoUser_AndAClientCaOnlyByChoice(
     words = ("backup", "restore", tmp_path / "saved", "--yes")
     assert "the cluster that was saved" in run(*words, "--merge", "--add-users", status=4)
     said = run(*words, "--only", 7, status=4)
-    assert "revoked" in said and "--add-users" in said and node.ask("GET", "/v1/groups/7").status == 404
+    assert "revoked" in said and "--add-users" in said
+    assert node.ask("GET", "/v1/groups/7").status == 404
     run(*words, "--only", 7, "--add-users")
     assert node.ask("GET", "/v1/groups/7").json()["etcd"]["client_ca"]
     assert not grants_by_user(node)

@@ -179,19 +179,18 @@ void Feeds::list(const Caller& caller, Router::Done<std::vector<FeedStatus>> don
 
 void Feeds::status(const Caller& caller, std::string name, Router::Done<FeedStatus> done) {
   look_up_feed(ranges_, caller, std::move(name), auth::Role::kMonitor,
-               [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
+               [done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
                  if (!feed.is_ok()) return done({{feed.error()}});
                  done({{feed_status_of(feed.value().record, feed.value().health)}});
                });
 }
 
 void Feeds::definition(const Caller& caller, std::string name, Router::Done<FeedDefinition> done) {
-  look_up_own_feed(
-      ranges_, caller, std::move(name),
-      [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
-        if (!feed.is_ok()) return done({{feed.error()}});
-        done({{definition_of(feed.value().record)}});
-      });
+  look_up_own_feed(ranges_, caller, std::move(name),
+                   [done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
+                     if (!feed.is_ok()) return done({{feed.error()}});
+                     done({{definition_of(feed.value().record)}});
+                   });
 }
 
 }  // namespace multiraft::keyspace
