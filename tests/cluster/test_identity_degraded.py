@@ -276,6 +276,7 @@ def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -
     said = company.ctl("node", "remove", 4, "--yes", "--force", status=8)
     assert "have not confirmed it: 3" in said
     third.start().wait_ready()
+    eventually(lambda: not unconfirmed_in(first.ask(*put_user)), "node 1 hears node 3 again")
     assert company.ctl("security", "confirm") == ""
 
 
