@@ -12,11 +12,15 @@ set(MR_USED_ANYWAY
   "utilities/(compaction_filters|counted_fs|env_timed|merge_operators|object_registry|wal_filter)"
   "utilities/(options/|table_properties_collectors/|trace/|write_batch_with_index/)"
   utilities/transactions/snapshot_checker)
-# The rest has one call into the code of transactions, on a database that cannot exist without it.
+# The rest calls the code of transactions only on a database that cannot exist without it. Most of
+# these calls come from callbacks that the compiler inlines on speculation.
 set(MR_WITHOUT_TRANSACTIONS [[
 bool rocksdb::WritePreparedTxnDB::GetCommitEntry(uint64_t, CommitEntry64b*, CommitEntry*) const {
   std::abort();
 }
+void rocksdb::WritePreparedTxnDB::AddPrepared(uint64_t, bool) { std::abort(); }
+void rocksdb::WritePreparedTxnDB::AddCommitted(uint64_t, uint64_t, uint8_t) { std::abort(); }
+void rocksdb::WritePreparedTxnDB::RemovePrepared(uint64_t, size_t) { std::abort(); }
 ]])
 
 # These run when a database is opened, or belong to features that multiraft does not turn on.
