@@ -6,6 +6,13 @@ option(MULTIRAFT_ASAN "AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(MULTIRAFT_TSAN "ThreadSanitizer" OFF)
 option(MULTIRAFT_FUZZ "libFuzzer targets (clang only)" OFF)
 
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+  message(FATAL_ERROR "multiraft needs GCC 16 or Clang 22, but ${CMAKE_CXX_COMPILER} has version "
+                      "${CMAKE_CXX_COMPILER_VERSION}. Name a newer compiler in the variable CXX, "
+                      "and delete ${PROJECT_BINARY_DIR}")
+endif()
+
 # A project that includes this one chooses its own tools. So does a user who names a launcher or a
 # linker, or sets MULTIRAFT_CCACHE or MULTIRAFT_LLD to OFF.
 if(PROJECT_IS_TOP_LEVEL)
@@ -26,11 +33,13 @@ endif()
 add_library(mr_flags INTERFACE)
 target_compile_options(mr_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion
                        $<$<BOOL:${MULTIRAFT_WERROR}>:-Werror> -fno-omit-frame-pointer)
+# Debian's Abseil includes <ciso646>, about which the standard library warns.
+target_compile_options(mr_flags INTERFACE -Wno-cpp)
 # Optimised also inside a project that has no build type.
 target_compile_options(mr_flags INTERFACE $<$<CONFIG:>:-O2>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # g++ 12 reports false positives of these two in inlined std::string and absl code at -O2.
-  target_compile_options(mr_flags INTERFACE -Wno-restrict -Wno-maybe-uninitialized)
+  # g++ reports false positives of this in inlined code of Abseil and the standard library.
+  target_compile_options(mr_flags INTERFACE -Wno-maybe-uninitialized)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # -Wconversion is to mean what it means to g++, or code that passes there would fail here.

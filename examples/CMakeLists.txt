@@ -1,5 +1,5 @@
 # The examples know the library only as it is installed. docs/use/library.md has the commands.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(multiraft_examples LANGUAGES CXX)
 
 find_package(multiraft 0.2 REQUIRED)
