@@ -49,6 +49,8 @@ uint64_t Restorer::now_ms() const {
   return static_cast<uint64_t>(std::max<int64_t>(env_.clock().wall_ns(), 0) / env::kMillisecond);
 }
 
+uint64_t Restorer::floor_time_ms() const { return std::max(now_ms(), began_ms_); }
+
 Status Restorer::run() {
   MR_RETURN_IF_ERROR(check());
   const Result<registry::RegistryView> saved_registry = options_.source->read_registry();
@@ -247,7 +249,7 @@ Status Restorer::close_groups(const registry::RegistryView& former) {
     if (closed || !fence) return closed;
     // If a later run has set the fence, the registry refuses this step. Otherwise the fence is from
     // a restore whose record was lost with an earlier registry.
-    const auto floor = journal_.renumber(source_, kv::revision_floor(fence, now_ms()));
+    const auto floor = journal_.renumber(source_, kv::revision_floor(fence, floor_time_ms()));
     if (!floor) return floor.status();
     floor_ = *floor;
   }
@@ -364,7 +366,7 @@ Status Restorer::check() {
   origin_ = options_.source->origin();
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
-  floor_ = kv::revision_floor(highest, now_ms());
+  floor_ = kv::revision_floor(highest, floor_time_ms());
   return Status::ok();
 }
 

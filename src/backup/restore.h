@@ -181,6 +181,9 @@ class Restorer {
   /// Sends a change whose HTTP status is its whole result.
   Status apply(client::Request request);
   uint64_t now_ms() const;
+  /// The later of this machine's time and the cluster's, because a floor from a clock that is
+  /// behind can repeat revisions.
+  uint64_t floor_time_ms() const;
 
   Clients& clients_;
   const std::unique_ptr<client::Client> direct_client_;

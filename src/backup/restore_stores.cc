@@ -183,7 +183,7 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
     const registry::StoreRecord* store = former.store(group);
     if (store == nullptr) continue;
     registry::StoreSettings& settings = stores_[group] = store->settings;
-    settings.first_revision = first_revision_after_loss(settings.first_revision, now_ms());
+    settings.first_revision = first_revision_after_loss(settings.first_revision, floor_time_ms());
   }
   std::vector<GroupId> skipped;
   for (const auto& [group, settings] : stores_) {

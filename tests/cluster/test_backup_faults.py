@@ -4,12 +4,14 @@ import contextlib
 import http.server
 import json
 import os
+import pathlib
 import shutil
 import stat
 import threading
 
 import pytest
 from harness import STEADY, eventually
+from preload import preload
 from test_backup import ctl
 
 PROBLEM = "application/problem+json"
@@ -148,6 +150,21 @@ def test_Restore_RepeatsCalls_SetsRulesFirst_AndNoETagComesTwice(source, new_clu
         assert min(etags) > highest
         highest = max(etags)
     assert changes.index("/v1/placement/rules/default") < changes.index("/v1/ranges/split")
+
+
+def test_Restore_FromAMachineWhoseClockIsBehind_RepeatsNoETag(
+    source, new_cluster, tmp_path, monkeypatch
+):
+    first, second = one_node(new_cluster), one_node(new_cluster)
+    ctl(first, "backup", "restore", source.backup, "--yes")
+    issued = write(first, "/v1/kv/a")
+    shifted_clock = pathlib.Path(__file__).parents[1] / "compat" / "shifted_clock.c"
+    library = preload(tmp_path / "shifted_clock.so", shifted_clock.read_text())["LD_PRELOAD"]
+    with monkeypatch.context() as patch:
+        patch.setenv("LD_PRELOAD", library)
+        patch.setenv("CLOCK_SHIFT_S", "-3600")
+        ctl(second, "backup", "restore", source.backup, "--yes")
+    assert write(second, "/v1/kv/a") > issued
 
 
 def test_NodeThatDoesNotRedirect_SavesAndRestoresTheGroupsOfOthers(new_cluster, tmp_path):
