@@ -366,7 +366,7 @@ Status Restorer::check() {
   origin_ = options_.source->origin();
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
-  floor_ = kv::revision_floor(highest, floor_time_ms());
+  floor_ = kv::restore_floor({.highest = highest, .taken_ms = archive_.taken_ms}, floor_time_ms());
   return Status::ok();
 }
 

@@ -81,5 +81,46 @@ TEST(RevisionFloor, LaterRestoration_IsAboveWhatAnEarlierOneCanHaveGivenOut) {
   }
 }
 
+constexpr uint64_t kTakenMs = 1'800'000'000'000;
+constexpr uint64_t kOneMinuteMs = 60'000;
+
+TEST(RestoreFloor, BackupOfARestoredCluster_IsBackAtTheClockAfterSeventyMinutes) {
+  const kv::SavedRevisions saved{kv::revision_by_clock(kTakenMs), kTakenMs};
+  const uint64_t now_ms = kTakenMs + 70 * kOneMinuteMs;
+  EXPECT_EQ(kv::restore_floor(saved, now_ms), kv::revision_by_clock(now_ms));
+  EXPECT_LT(kv::restore_floor(saved, kTakenMs),
+            kv::revision_by_clock(kTakenMs + 35 * kOneMinuteMs));
+}
+
+TEST(RestoreFloor, SameBackup_RisesFasterThanWrites_AndStaysAboveTheSavedCluster) {
+  constexpr uint64_t kWritesPerMinute = 60'000'000;
+  const kv::Revision by_clock = kv::revision_by_clock(kTakenMs);
+  for (const kv::Revision highest :
+       {kv::Revision(900), kv::Revision(by_clock.value - kv::kRevisionsSkipped), by_clock,
+        kv::replacement_floor(kv::Revision(), kTakenMs)}) {
+    kv::Revision issued = highest;
+    // The clock of the machine that saved the backup was half an hour ahead.
+    for (uint64_t minute = 0; minute < uint64_t{40} * 24 * 60; ++minute) {
+      const uint64_t now_ms = kTakenMs - 30 * kOneMinuteMs + minute * kOneMinuteMs;
+      const kv::Revision floor = kv::restore_floor({highest, kTakenMs}, now_ms);
+      ASSERT_GT(floor, issued + kWritesPerMinute) << highest.value << " in minute " << minute;
+      issued = floor;
+    }
+  }
+}
+
+TEST(RestoreFloor, StartFromCopiesAfterTheBackup_IsBelowIt) {
+  const kv::Revision highest = kv::revision_by_clock(kTakenMs - 1'000);
+  EXPECT_GT(kv::restore_floor({highest, kTakenMs}, kTakenMs + kOneMinuteMs),
+            kv::copy_floor(highest, kTakenMs + 1'000));
+}
+
+TEST(RestoreFloor, ClockThatWasNeverSet_IsNotTrusted) {
+  const kv::Revision highest = kv::revision_by_clock(kTakenMs);
+  EXPECT_GE(kv::restore_floor({highest, kTakenMs}, 5'000), highest + kv::kRevisionsSkipped);
+  EXPECT_GE(kv::restore_floor({highest, 1'000}, 5'000), highest + kv::kRevisionsSkipped);
+  EXPECT_LT(kv::restore_floor({highest, 1'000}, kTakenMs), highest + 2 * kv::kRevisionsSkipped);
+}
+
 }  // namespace
 }  // namespace multiraft::backup

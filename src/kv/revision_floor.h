@@ -27,8 +27,8 @@ inline Revision store_revision_by_clock(uint64_t now_ms) {
   return Revision(revision_by_clock(now_ms).value / kRevisionsPerMs * kStoreRevisionsPerMs);
 }
 
-/// The revision above which a restored cluster continues. It rises with the clock, so it is also
-/// above the revisions of every earlier restoration. `highest`: of the backup.
+/// A floor above `highest` and all that can have followed it, if nobody knows when it was issued.
+/// It can be up to a week ahead of the clock, so prefer restore_floor().
 inline Revision revision_floor(Revision highest, uint64_t now_ms) {
   const Revision by_clock = revision_by_clock(now_ms);
   const Revision least = highest + kRevisionsSkipped;
@@ -64,6 +64,31 @@ inline bool follows_copy_floor(Revision last, uint64_t restored_ms) {
   constexpr uint64_t kWritesSinceMax = uint64_t{1} << 18;
   const Revision by_clock = revision_by_clock(restored_ms);
   return last > by_clock && (last.value - by_clock.value) % kCopyStep < kWritesSinceMax;
+}
+
+// -- For the restore of a backup.
+
+struct SavedRevisions {
+  Revision highest;
+  uint64_t taken_ms = 0;
+};
+
+/// The revision above which a restored cluster continues. That is the revision by the clock, unless
+/// the saved cluster can have come near it. Then it is the most that this cluster can have reached
+/// by now, which rises half as fast as the clock. That is still faster than a group is written to,
+/// so later restores get higher floors, and the clock catches up.
+inline Revision restore_floor(SavedRevisions saved, uint64_t now_ms) {
+  // The margin is two steps, which a start from copies may have added after the backup. One of them
+  // is counted as elapsed time, so that the floor also rises if `taken_ms` is minutes in the
+  // future.
+  const uint64_t now = revision_by_clock(now_ms).value;
+  const uint64_t taken = revision_by_clock(saved.taken_ms).value;
+  const bool is_clock_behind = now == 0 || now + 2 * kCopyStep < taken;
+  if (is_clock_behind) return revision_floor(saved.highest, now_ms);
+  const uint64_t skipped = kCopyStep + (now + 2 * kCopyStep - taken) / 2;
+  // The clock has caught up with any lead by then, unless `taken_ms` is wrong.
+  if (skipped > 4 * kRevisionsSkipped) return revision_floor(saved.highest, now_ms);
+  return std::max(Revision(now), saved.highest + skipped);
 }
 
 }  // namespace multiraft::kv

@@ -8,11 +8,13 @@ import pathlib
 import shutil
 import stat
 import threading
+import time
 
 import pytest
 from harness import STEADY, eventually
 from preload import preload
 from test_backup import ctl
+from test_histories import revision_by_clock
 
 PROBLEM = "application/problem+json"
 
@@ -165,6 +167,15 @@ def test_Restore_FromAMachineWhoseClockIsBehind_RepeatsNoETag(
         patch.setenv("CLOCK_SHIFT_S", "-3600")
         ctl(second, "backup", "restore", source.backup, "--yes")
     assert write(second, "/v1/kv/a") > issued
+
+
+def test_Restore_OfARestoredCluster_StaysNearTheClock(source, new_cluster, tmp_path):
+    first, second = one_node(new_cluster), one_node(new_cluster)
+    ctl(first, "backup", "restore", source.backup, "--yes")
+    ctl(first, "backup", "save", tmp_path / "b")
+    issued = write(first, "/v1/kv/a")
+    ctl(second, "backup", "restore", tmp_path / "b", "--yes")
+    assert issued < write(second, "/v1/kv/a") < revision_by_clock(time.time() + 36 * 60)
 
 
 def test_NodeThatDoesNotRedirect_SavesAndRestoresTheGroupsOfOthers(new_cluster, tmp_path):
