@@ -229,7 +229,7 @@ class CsvReader final : public RowReader {
       if (splitter.is_open() && lines_.line_end().starts_with('\r')) {
         note("the line end within a cell is stored as a line feed, without its carriage return");
       } else if (lines_.line_end() == "\r" && !ends_lines_with_return_) {
-        note("a carriage return is read as the end of the row");
+        note("a carriage return is read as the end of the row", risks::kUnclearRows);
       }
     } while (splitter.is_open());
     return std::move(splitter.cells);
@@ -385,7 +385,8 @@ class CsvReader final : public RowReader {
     RowFields fields;
     for (size_t i = 0; i < std::min(cells.size(), columns_.size()); ++i) {
       if (cells[i].may_hide_rows && !is_export_row_) {
-        note("a quote makes one cell of several lines, although they look like rows");
+        note("a quote makes one cell of several lines, although they look like rows",
+             risks::kUnclearRows);
       }
       if (auto* field = fields.find(columns_[i])) {
         if (!is_export_row_ && (field == &fields.key || field == &fields.value)) {

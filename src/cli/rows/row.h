@@ -36,6 +36,7 @@ struct RowFields {
 /// The words of `import --accept`. Each allows one way to lose or misread data.
 namespace risks {
 inline constexpr std::string_view kNoLineEnd = "no-line-end";
+inline constexpr std::string_view kUnclearRows = "unclear-rows";
 inline constexpr std::string_view kDuplicateKeys = "duplicate-keys";
 inline constexpr std::string_view kSkippedText = "skipped-text";
 inline constexpr std::string_view kDamagedCells = "damaged-cells";
@@ -44,9 +45,9 @@ inline constexpr std::string_view kBase64AsText = "base64-as-text";
 inline constexpr std::string_view kLostFlags = "lost-flags";
 inline constexpr std::string_view kLostSessions = "lost-sessions";
 inline constexpr std::string_view kLostNamespaces = "lost-namespaces";
-inline constexpr std::string_view kAll[] = {kNoLineEnd,    kDuplicateKeys, kSkippedText,
-                                            kDamagedCells, kNoExpiry,      kBase64AsText,
-                                            kLostFlags,    kLostSessions,  kLostNamespaces};
+inline constexpr std::string_view kAll[] = {
+    kNoLineEnd, kUnclearRows,  kDuplicateKeys, kSkippedText,  kDamagedCells,
+    kNoExpiry,  kBase64AsText, kLostFlags,     kLostSessions, kLostNamespaces};
 }  // namespace risks
 
 /// For the user: what a file has that is not imported, or that could be read in another way.

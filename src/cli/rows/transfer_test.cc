@@ -287,7 +287,8 @@ TEST_F(TransferTest, Guess_GetsANote_AndIsRefusedIfItMayLoseData) {
     std::string risk{};
   } cases[] = {
       {"key\tvalue\na\t\"blue\"\n", "a", "blue", "line 2, and any like it: the quotes around"},
-      {"key\tvalue\na\t\"\nb\t\"\n", "a", "\nb\t", "one cell of several lines"},
+      {"key\tvalue\na\t\"\nb\t\"\n", "a", "\nb\t", "one cell of several lines", "unclear-rows"},
+      {"key,value\na,1\r\r\n", "a", "1", "read as the end of the row", "unclear-rows"},
       {"key,value\na,'-Xms1g'\n", "a", "'-Xms1g'", "apostrophe at the start of a cell is stored"},
       {"key, value\na, 1 \n", "a", "1", "the spaces around a cell are removed"},
       {"key,value\na, 1\n", "a", " 1", "the spaces around a cell are stored"},
@@ -300,7 +301,8 @@ TEST_F(TransferTest, Guess_GetsANote_AndIsRefusedIfItMayLoseData) {
       {"b,2\nkey,value\na,1\n", "a", "1", "above line 2", "skipped-text"},
       {kExportHeader + "a,1.2E+11,,,\n", "a", "1.2E+11", "line 2", "damaged-cells"},
       {kExportHeader + "a,\ufffd,,,\n", "a", "\ufffd", "U+FFFD", "damaged-cells"},
-      {kExportHeader + "a,\"1,,,\nb,2\",,,\n", "a", "1,,,\nb,2", "one cell of several lines"},
+      {kExportHeader + "a,\"1,,,\nb,2\",,,\n", "a", "1,,,\nb,2", "one cell of several lines",
+       "unclear-rows"},
       {kExportHeader + "a,\"'-x,y'\",,,\n", "a", "-x,y'", "the apostrophe that export has added"},
       {kExportHeader + "\"a\",,,,\n", "a", "", "an empty value is stored"},
       {"key,value\na,\n", "a", "", "an empty value is stored"},
