@@ -77,6 +77,7 @@ struct ConsumerBody {
 /// object of valid UTF-8 JSON: no lone surrogates, nothing after it, at most 32 levels deep.
 /// Repeated fields and wrong types are errors. The original interface ignores unknown fields,
 /// because all meaningful fields are required there, so that a misspelled name is noticed anyway.
+/// But parse_put_body() refuses a field such as "ttl", whose sender expects it to change the write.
 /// Below /v1, as in parse_member_body(), unknown fields are errors. `out` is reused memory; after
 /// an error its contents are undefined.
 std::string parse_put_body(std::string_view text, PutBody& out);

@@ -40,6 +40,32 @@ TEST(PutBody_UnknownFields_AreSkippedWhateverTheyHold, OnlyKeyAndValueCount) {
   EXPECT_EQ(body.value, "v");
 }
 
+TEST(PutBody_OptionOfAWrite, IsRefusedWithItsRoute) {
+  const auto wrong_with = [](const std::string& name) {
+    return wrong_put(R"({"Key":"k","Value":"v",")" + name + R"(":60})");
+  };
+  const std::pair<std::string, const char*> cases[] = {
+      {"ttl", "PUT /{group}?ttl="},
+      {"TTL", "?ttl="},
+      {"expires_at", "?ttl="},
+      {"ttlSeconds", "?ttl="},
+      {"ETag", "If-Match"},
+      {"If-None-Match", "If-Match"},
+      {"if", "/v1/groups/{group}/txn"},
+      {"keep_ttl", "/txn"},
+      {"Idempotency-Key", "header Idempotency-Key"},
+      {"value_base64", "/kv/{key}"}};
+  for (const auto& [name, advice] : cases) {
+    EXPECT_THAT(wrong_with(name), HasSubstr("\"" + name + "\" would have no effect"));
+    EXPECT_THAT(wrong_with(name), HasSubstr(advice));
+  }
+  for (const char* harmless : {"", "_", "comment", "title", "throttle", "version", "ttl ttls"}) {
+    EXPECT_EQ(wrong_with(harmless), "") << harmless;
+  }
+  EXPECT_EQ(wrong_put(R"({"Key":"ttl","Value":"etag","labels":{"ttl":60}})"), "");
+  EXPECT_EQ(wrong_group(R"({"GroupID":2,"IDs":[1],"ttl":60})"), "");
+}
+
 TEST(PutBody_LargeValue, IsWhole) {
   const std::string value(3 * limits::kMiB, 'v');
   PutBody body;
