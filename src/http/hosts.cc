@@ -6,7 +6,6 @@
 #include "http/uri.h"
 
 namespace multiraft::http {
-namespace {
 
 /// A page that reads from its own origin without TLS sends neither Origin nor Sec-Fetch-Site. But a
 /// browser always adds Accept-Language, and a page cannot remove it. The fetch() of Node.js adds it
@@ -15,8 +14,6 @@ bool is_from_browser(const RequestHead& head) {
   return !head.origin.empty() || !head.sec_fetch_site.empty() ||
          (head.has_accept_language && !head.has_sec_fetch_mode);
 }
-
-}  // namespace
 
 bool admits_proxied_clients(const env::Network* network, const RequestHead& head) {
   return network == nullptr || std::ranges::all_of(head.proxied_hosts, [&](std::string_view host) {

@@ -21,6 +21,9 @@ enum class UnknownHosts : uint8_t {
   kRefused,            ///< All.
 };
 
+/// True if the request has the headers that a browser adds. Any other client can send them too.
+bool is_from_browser(const RequestHead& head);
+
 /// False if `network` serves only its own machine, and a proxy has named a client on another one.
 /// A null network admits all.
 bool admits_proxied_clients(const env::Network* network, const RequestHead& head);

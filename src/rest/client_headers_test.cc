@@ -130,7 +130,18 @@ TEST_F(ClientHeadersTest, Heartbeats_AreOnlyForThoseWhoAsk) {
   EXPECT_THAT(client->receive_until("\n\n"), HasSubstr("\r\n:\n\n"));
 }
 
-TEST_F(ClientHeadersTest, IdsWithHistory_AreOnlyForThoseWhoAsk) {
+TEST_F(ClientHeadersTest, IdsWithHistory_AreTheDefaultForBrowsers) {
+  s_.cluster.apply(1, kv::encode_put("k", "v"));  // 11.
+  const std::string target = "/v1/groups/1/watch?from_index=10";
+  for (const char* browser : {"Accept-Language: en\r\n", "Sec-Fetch-Site: same-origin\r\n"}) {
+    EXPECT_THAT(watch(target, browser), HasSubstr("id: group1:11\nevent: put"));
+    EXPECT_THAT(watch(target + "&with_history=false", browser), HasSubstr("id: 11\nevent: put"));
+  }
+  const char* fetch_of_node_js = "Accept-Language: *\r\nSec-Fetch-Mode: cors\r\n";
+  EXPECT_THAT(watch(target, fetch_of_node_js), HasSubstr("id: 11\nevent: put"));
+}
+
+TEST_F(ClientHeadersTest, IdsWithHistory_AreOnlyForProgramsThatAsk) {
   s_.cluster.apply(1, kv::encode_put("k", "v"));  // 11.
   const std::string target = "/v1/groups/1/watch?from_index=10";
   EXPECT_THAT(watch(target + "&with_history=true"), HasSubstr("id: group1:11\nevent: put"));

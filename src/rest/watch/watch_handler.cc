@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "base/span.h"
+#include "http/hosts.h"
 #include "rest/answers.h"
 #include "rest/history/requests.h"
 #include "rest/key_bounds.h"
@@ -106,6 +107,8 @@ Task resumer_of(http::Exchange& exchange) {
 bool WatchHandler::take_request(Call& call, service::WatchRequest& request, History& history,
                                 std::string_view& last_id) {
   std::string wrong = take_watch(call.query, request);
+  // An EventSource resumes automatically, and cannot send Multiraft-History when it does.
+  history.in_ids = http::is_from_browser(call.head);
   if (wrong.empty()) wrong = call.query.take_flag("with_history", history.in_ids);
   if (!wrong.empty()) {
     refuse_watch(*call.exchange, api::bad_request(std::move(wrong)));
