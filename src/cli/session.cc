@@ -114,7 +114,7 @@ Session::Session(Options options, env::Environment& env, client::Access access)
     : options_(std::move(options)),
       env_(env),
       access_(std::move(access)),
-      client_(client::make_client(env_, access_, options_.client)) {}
+      client_(make_checked_client(env_, access_, options_.client)) {}
 
 std::unique_ptr<client::Client> Session::client_for(env::Address address,
                                                     const client::Options& limits) const {
@@ -124,22 +124,19 @@ std::unique_ptr<client::Client> Session::client_for(env::Address address,
 }
 
 std::unique_ptr<client::Client> Session::another_client() const {
-  return client::make_client(env_, access_, options_.client);
+  return make_checked_client(env_, access_, options_.client);
 }
 
 void Session::spread_load() {
   client::Access access = access_;
   access.starts_at_random = true;
-  client_ = client::make_client(env_, std::move(access), options_.client);
+  client_ = make_checked_client(env_, std::move(access), options_.client);
   has_chosen_endpoint_ = false;
-  is_cluster_settled_ = true;
 }
 
 Exit Session::require_one_cluster() {
-  const Result<bool> checked = check_one_cluster(env_, access_);
-  if (!checked) return fail(Exit::kUnavailable, checked.status().message());
-  is_cluster_settled_ = *checked;
-  return Exit::kOk;
+  const Status checked = check_one_cluster(env_, access_);
+  return checked ? Exit::kOk : fail(Exit::kUnavailable, checked.message());
 }
 
 Exit run_command(const Command& command, Session& session, const Arguments& arguments) {
@@ -153,11 +150,10 @@ Result<client::Response> Session::send_write(client::Request request) {
   if (access_.may_have_alternatives() && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(client_api::get_livez().request);
     if (!alive) return alive.status();
-    // Writes of keys must stay fast, so they ask the other endpoints only if the first is down.
-    const bool is_usual = is_ordinary_write(request, options_.group) &&
-                          alive->endpoint == access_.endpoints.front().to_string();
-    if (!std::exchange(is_cluster_settled_, true) && !is_usual) {
-      MR_RETURN_IF_ERROR(check_one_cluster(env_, access_, &*alive).status());
+    // Writes of keys must stay fast, so they leave it to the client, which asks the other endpoints
+    // only if the first is down.
+    if (!is_ordinary_write(request, options_.group)) {
+      MR_RETURN_IF_ERROR(check_one_cluster(env_, access_));
     }
   }
   return client_->call(std::move(request));

@@ -190,7 +190,6 @@ class Session {
   std::unique_ptr<client::Client> client_;
   std::string progress_;  ///< The last text shown.
   bool has_chosen_endpoint_ = false;
-  bool is_cluster_settled_ = false;
   UnconfirmedNodes unconfirmed_;
 };
 

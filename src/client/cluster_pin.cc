@@ -15,11 +15,19 @@ std::string ClusterPin::id() const {
   return id_;
 }
 
+std::optional<env::Address> ClusterPin::chosen_at() const {
+  MutexLock lock(mutex_);
+  return chosen_at_;
+}
+
 bool ClusterPin::accept(std::string_view id, const env::Address& address, env::MonotonicTime now) {
   constexpr uint64_t kLastingCount = 5;
   constexpr int64_t kLastingNs = 2 * env::kSecond;
   MutexLock lock(mutex_);
-  if (id_.empty()) id_ = id;
+  if (id_.empty()) {
+    id_ = id;
+    chosen_at_ = address;
+  }
   const bool is_ours = id == id_;
   for (Mismatches& seen : mismatches_) {
     if (is_ours) {

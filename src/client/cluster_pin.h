@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,8 @@ class ClusterPin {
   bool is_given() const { return is_given_; }
   /// Empty until a node has named its cluster.
   std::string id() const;
+  /// The address whose response has chosen the cluster. None before that, or if the id was given.
+  std::optional<env::Address> chosen_at() const;
   /// Records that a node at `address` has named the cluster `id`. False if that is another one.
   bool accept(std::string_view id, const env::Address& address, env::MonotonicTime now);
   /// True if this endpoint has named another cluster, but too briefly to be sure of it. It may be a
@@ -33,6 +36,9 @@ class ClusterPin {
   /// True once a probe has not shown a release that is too old.
   bool is_release_checked() const { return is_release_checked_; }
   void note_release_checked() { is_release_checked_ = true; }
+  /// True once the program has found that no other endpoint names another cluster.
+  bool is_compared() const { return is_compared_; }
+  void note_compared() { is_compared_ = true; }
 
  private:
   /// The responses that have named other clusters since the last one that named ours.
@@ -45,8 +51,10 @@ class ClusterPin {
 
   const bool is_given_;
   std::atomic<bool> is_release_checked_{false};
+  std::atomic<bool> is_compared_{false};
   mutable Mutex mutex_;
   std::string id_ MR_GUARDED_BY(mutex_);
+  std::optional<env::Address> chosen_at_ MR_GUARDED_BY(mutex_);
   std::vector<Mismatches> mismatches_ MR_GUARDED_BY(mutex_);
 };
 

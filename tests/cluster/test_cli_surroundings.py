@@ -93,6 +93,24 @@ def test_EndpointsOfTwoClusters_StopAChange(new_cluster: NewCluster, ctl: Launch
         assert finish(ctl(other, *words))[0] == NOT_FOUND
 
 
+def test_EndpointsOfTwoClusters_StopARead_IfTheFirstIsDown(
+    new_cluster: NewCluster, ctl: Launcher
+) -> None:
+    ours, other = new_cluster().start(1), new_cluster().start(1)
+    assert finish(ctl(ours, "put", "k", "ours"))[0] == 0
+    assert finish(ctl(other, "put", "k", "other"))[0] == 0
+    down, mixed = f"127.0.0.1:{PORTS.take()}", f"{other[1].url},{ours[1].url}"
+    for line in ("get k", "scan", "scan --snapshot", "export", "watch", "node list"):
+        status, out, err = finish(ctl(ours, "--endpoints", f"{down},{mixed}", *line.split()))
+        assert (status, out) == (UNAVAILABLE, "") and "lead to two clusters" in err, (line, err)
+    for options in (
+        ("--endpoints", f"{ours[1].url},{other[1].url}"),
+        ("--endpoints", f"{down},{ours[1].url},{ours[1].url}"),
+        ("--endpoints", f"{down},{mixed}", "--cluster-id", id_of(ours[1])),
+    ):
+        assert finish(ctl(ours, *options, "get", "k"))[:2] == (0, "ours")
+
+
 @pytest.mark.long
 def test_LongCommands_End_WhenTheirClusterIsReplaced(
     new_cluster: NewCluster, ctl: Launcher
