@@ -55,6 +55,11 @@ bool is_secure(client::Client& cluster) {
   return identity && identity->security != "off";
 }
 
+bool is_open(client::Client& cluster) {
+  const auto identity = send(cluster, client_api::get_identity());
+  return identity && identity->security == "off";
+}
+
 /// An unknown role counts as the highest, so that its user is taken for the cluster's own.
 auth::Grant listed_grant(const responses::Grant& item) {
   auth::Grant grant{auth::role_named(item.role).value_or(auth::Role::kAdmin)};
@@ -191,6 +196,12 @@ void Restorer::announce_access() {
   if (is_part() && !revocations_.empty()) {
     options_.warn("the revoked certificates of the backup (" + std::to_string(revocations_.size()) +
                   ") are revoked here too, so that the restored stores refuse them");
+  }
+  const auto has_tokens = [](const auth::User& user) { return !user.tokens.empty(); };
+  if (std::ranges::any_of(access_.users, has_tokens) && is_open(client_)) {
+    options_.warn(
+        "this cluster runs without security, so the restored tokens will not work once it is "
+        "secured. To keep them, restore into a secure cluster");
   }
   std::vector<std::string> withdrawn = list_withdrawn(saved_access_, access_, now_ms());
   if (!withdrawn.empty()) {

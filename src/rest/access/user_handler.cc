@@ -6,6 +6,7 @@
 #include "api/user_json.h"
 #include "http/uri.h"
 #include "responses/writer.h"
+#include "rest/access/authenticator.h"
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/preconditions.h"
@@ -40,6 +41,10 @@ bool take_name(Call& call, std::string& name) {
   const Status status = auth::validate_name(name);
   if (!status) send_problem(*call.exchange, status.message());
   return status.is_ok();
+}
+
+void mark_if_open(const Context& context, auth::Token& token) {
+  if (context.security_mode() == security::Mode::kOff) token.created_ms = kCreatedWithoutSecurityMs;
 }
 
 /// `then` answers after the change has succeeded.
@@ -136,6 +141,7 @@ void create_token(Call& call) {
   const std::string secret = auth::token_text(random);
   const uint64_t now_ms = call.context.admin.unix_ms();
   add.token = {auth::hash_of(secret), now_ms, ttl_seconds > 0 ? now_ms + ttl_seconds * 1000 : 0};
+  mark_if_open(call.context, add.token);
   const responses::Token token = api::token_response(add.token);
   const responses::CreatedToken created{token.id, secret, token.created_at, token.expires_at};
   change_users(call, add,
@@ -150,6 +156,7 @@ void restore_token(Call& call) {
     wrong.assign(kNotATokenId).append(", the first ones of its \"sha256\"");
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  mark_if_open(call.context, add.token);
   change_users(call, std::move(add), send_no_content);
 }
 
