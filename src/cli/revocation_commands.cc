@@ -26,6 +26,62 @@ client_api::Call<responses::Revocations> await_confirmations() {
   return client_api::list_revocations().with_parameter("confirm", "true");
 }
 
+/// A node that is behind refuses users, but its Raft port stays open so that it can catch up.
+/// Time therefore ends the access of clients, but not that of a node's key.
+enum class Withdrawn : uint8_t { kOnlyClients, kMaybeNodeKey };
+
+/// Empty if the node does not tell, for example because the caller has just lost its access.
+std::optional<UnconfirmedNodes> ask_for_confirmations(client::Client& client) {
+  const auto reply = client_api::send(client, await_confirmations().once());
+  if (!reply) return std::nullopt;
+  return UnconfirmedNodes::of(reply.response());
+}
+
+Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes, Withdrawn withdrawn) {
+  if (nodes.list.empty()) return Exit::kOk;
+  std::string text =
+      "the change is committed, but these nodes have not confirmed it: " + nodes.list + ". ";
+  if (nodes.seconds_max == 0U) {
+    text += "They refuse all users until they have caught up";
+  } else if (nodes.seconds_max) {
+    text += "They may still accept what was withdrawn for up to " +
+            std::to_string(*nodes.seconds_max) + " more seconds";
+  } else {
+    text +=
+        "They may still accept what was withdrawn until they are stopped or reach the other nodes "
+        "again";
+  }
+  if (withdrawn == Withdrawn::kMaybeNodeKey) {
+    text +=
+        ". Their Raft ports accept a revoked node key for as long as they lack its revocation, so "
+        "if such a key has leaked, stop them. A stopped node is named until it returns or you "
+        "remove it";
+  } else if (nodes.seconds_max == 0U) {
+    session.complain(text);
+    return Exit::kOk;
+  }
+  return session.fail(Exit::kUnhealthy,
+                      text + ". To check again, run multiraftctl security confirm");
+}
+
+UnconfirmedNodes without_node(UnconfirmedNodes nodes, const std::string& node) {
+  std::vector<std::string> ids = absl::StrSplit(nodes.list, ", ");
+  std::erase(ids, node);
+  nodes.list = absl::StrJoin(ids, ", ");
+  return nodes;
+}
+
+Exit conclude_change(Session& session, Exit exit, const std::string& removed_node,
+                     Withdrawn withdrawn) {
+  UnconfirmedNodes nodes = without_node(session.take_unconfirmed(), removed_node);
+  if (exit != Exit::kOk || nodes.list.empty()) return exit;
+  if (nodes.seconds_max != 0U) {
+    // A node that was merely slow has confirmed by now, or knows that it is behind.
+    nodes = without_node(ask_for_confirmations(session.client()).value_or(nodes), removed_node);
+  }
+  return report_unconfirmed(session, nodes, withdrawn);
+}
+
 /// Only the first certificate of a file is meant, because the others are its CAs.
 Result<security::NamedKey> named_key(const Arguments& arguments) {
   const std::string& text = arguments.text("CERTIFICATE");
@@ -47,7 +103,8 @@ Exit run_security_revoke(Session& session, const Arguments& arguments) {
   if (!answer) return answer.exit;
   session.show("revoked " + key->fingerprint + "\n",
                json::object{{"fingerprint", key->fingerprint}});
-  return Exit::kOk;
+  // A fingerprint does not tell whose key it is.
+  return conclude_change(session, Exit::kOk, {}, Withdrawn::kMaybeNodeKey);
 }
 
 Exit run_security_reinstate(Session& session, const Arguments& arguments) {
@@ -59,7 +116,12 @@ Exit run_security_reinstate(Session& session, const Arguments& arguments) {
 }
 
 Exit run_security_confirm(Session& session, const Arguments&) {
-  return session.call(await_confirmations()).exit;
+  const auto answer = session.call(await_confirmations());
+  if (!answer) return answer.exit;
+  // An unreachable node cannot tell which of the revocations it has.
+  return conclude_change(
+      session, Exit::kOk, {},
+      answer->revocations.empty() ? Withdrawn::kOnlyClients : Withdrawn::kMaybeNodeKey);
 }
 
 Exit run_security_revocations(Session& session, const Arguments&) {
@@ -72,46 +134,11 @@ bool is_secure(Session& session) {
   return mode == "strict" || mode == "permissive";
 }
 
-/// Empty if the node does not tell, for example because the caller has just lost its access.
-std::optional<UnconfirmedNodes> ask_for_confirmations(client::Client& client) {
-  const auto reply = client_api::send(client, await_confirmations().once());
-  if (!reply) return std::nullopt;
-  return UnconfirmedNodes::of(reply.response());
-}
-
-Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes) {
-  if (nodes.list.empty()) return Exit::kOk;
-  const std::string start =
-      "the change is committed, but these nodes have not confirmed it: " + nodes.list + ". ";
-  if (nodes.seconds_max == 0U) {
-    session.complain(start + "They refuse all users until they have caught up");
-    return Exit::kOk;
-  }
-  const std::string until =
-      nodes.seconds_max ? "for up to " + std::to_string(*nodes.seconds_max) + " more seconds"
-                        : "until they are stopped or reach the other nodes again";
-  return session.fail(Exit::kUnhealthy, start + "They may still accept what was withdrawn " +
-                                            until +
-                                            ". To check again, run multiraftctl security confirm");
-}
-
-UnconfirmedNodes without_node(UnconfirmedNodes nodes, const std::string& node) {
-  std::vector<std::string> ids = absl::StrSplit(nodes.list, ", ");
-  std::erase(ids, node);
-  nodes.list = absl::StrJoin(ids, ", ");
-  return nodes;
-}
-
 }  // namespace
 
 Exit conclude_withdrawal(Session& session, Exit exit, const std::string& removed_node) {
-  UnconfirmedNodes nodes = without_node(session.take_unconfirmed(), removed_node);
-  if (exit != Exit::kOk || nodes.list.empty()) return exit;
-  if (nodes.seconds_max != 0U) {
-    // A node that was merely slow has confirmed by now, or knows that it is behind.
-    nodes = without_node(ask_for_confirmations(session.client()).value_or(nodes), removed_node);
-  }
-  return report_unconfirmed(session, nodes);
+  return conclude_change(session, exit, removed_node,
+                         removed_node.empty() ? Withdrawn::kOnlyClients : Withdrawn::kMaybeNodeKey);
 }
 
 bool avoid_removed_node(Session& session, const std::string& node,

@@ -274,7 +274,7 @@ def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -
 
     company.start_node(4)
     said = company.ctl("node", "remove", 4, "--yes", "--force", status=8)
-    assert "have not confirmed it: 3" in said
+    assert "have not confirmed it: 3" in said and "revoked node key" in said
     third.start().wait_ready()
     eventually(lambda: not unconfirmed_in(first.ask(*put_user)), "node 1 hears node 3 again")
     assert company.ctl("security", "confirm") == ""
@@ -349,5 +349,14 @@ def test_NodeWithoutContact_RefusesUsersAfterItsLease_AndCommandsKnowIt(new_clus
     eventually(lambda: seconds_left() == "0", "node 3 is known to refuse users", interval_s=0.5)
     assert statuses[0]().status == 200
     assert "They refuse all users" in majority.ctl("user", "remove", "ann")
+    assert "They refuse all users" in majority.ctl("security", "confirm")
+    leaked = majority.node_pair().fingerprint
+    for command in (("security", "revoke", leaked), ("security", "confirm")):
+        said = majority.ctl(*command, status=8)
+        assert "have not confirmed it: 3." in said and "stop them" in said
+    majority.cluster[3].start().wait_ready()
+    confirm = functools.partial(majority.cluster[1].ask, "GET", f"{REVOCATIONS}?confirm=true")
+    eventually(lambda: not unconfirmed_in(confirm()), "node 3 has the revocation")
+    assert majority.ctl("security", "confirm") == ""
     minority.ctl("unsafe", "recover", "--lost", "2,3", "--yes")
     eventually(lambda: statuses[1]().status == 200, "the survivor admits users again")
