@@ -61,11 +61,16 @@ uint64_t history_limit(const KvNodeOptions& options) {
   return limit_of("history bytes per range", options.history_bytes_max, 2 * limits::kKiB);
 }
 
-bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
+service::ReplicaTrust replica_trust(const registry::RegistryView& view, GroupId group,
+                                    NodeId node) {
+  using enum service::ReplicaTrust;
   const registry::GroupRecord* record = view.group(group);
-  return record && std::ranges::any_of(record->members, [&](const registry::MemberRecord& member) {
-           return member.differs && member.replica.node() == node;
-         });
+  if (record == nullptr) return kTrusted;
+  const auto is_wrong_here = [node](const registry::MemberRecord& member) {
+    return member.differs && member.replica.node() == node;
+  };
+  if (std::ranges::any_of(record->members, is_wrong_here)) return kWrong;
+  return record->agreement == registry::Agreement::kNoMajority ? kTied : kTrusted;
 }
 
 }  // namespace
@@ -309,8 +314,8 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   context_.collect_reports = std::bind_front(&Node::collect_reports, &node_);
   context_.security_problems = process.security_problems;
   context_.expect_backup_ns = process.expect_backup_ns;
-  context_.has_wrong_state = [this](GroupId group) {
-    return has_wrong_state(*node_.controller().view(), group, options_.id);
+  context_.replica_trust = [this](GroupId group) {
+    return replica_trust(*node_.controller().view(), group, options_.id);
   };
   context_.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &ranges_.meter());
   context_.on_range_transaction =

@@ -70,10 +70,22 @@ bool is_settled(const kv::KvReader& reader, const std::string& key, const kv::Sc
 void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
                                       Callback<void(host::ReadPermit)> done,
                                       const host::Patience& patience) const {
-  if (!has_wrong_state(group)) return host->read_within(patience, group, mode, std::move(done));
-  host->executor(host->worker_of(group)).post([done = std::move(done)]() mutable {
+  const ReplicaTrust trust = replica_trust(group);
+  // The operator needs local reads to choose the copy to keep.
+  if (trust == ReplicaTrust::kTrusted ||
+      (trust == ReplicaTrust::kTied && mode == host::ReadMode::kLocal)) {
+    return host->read_within(patience, group, mode, std::move(done));
+  }
+  host->executor(host->worker_of(group)).post([group, trust, done = std::move(done)]() mutable {
     host::ReadPermit refusal;
-    refusal.status = Status(StatusCode::kNotFound, "the replica here differs from the majority");
+    refusal.status =
+        trust == ReplicaTrust::kWrong
+            ? Status(StatusCode::kNotFound, "the replica here differs from the majority")
+            : Status(
+                  StatusCode::kUnavailable,
+                  "the replicas of group " + to_string(group) +
+                      " differ, and none has a majority: choose the copy to keep, as multiraftctl "
+                      "health describes");
     done(std::move(refusal));
   });
 }

@@ -32,6 +32,13 @@ class LockQueue;
 class ReservationGate;
 class WriteHolds;
 
+/// What the comparisons of a group's replicas say about the one on this node.
+enum class ReplicaTrust : uint8_t {
+  kTrusted,
+  kTied,   ///< The replicas differ without a majority, so an operator has to choose one.
+  kWrong,  ///< It differs from the majority.
+};
+
 /// Shared by the services of all workers; must outlive them.
 struct NodeServiceContext {
   const nodes::ReportTable no_reports{};
@@ -59,8 +66,10 @@ struct NodeServiceContext {
   /// So long after `started`, health reports a cluster without a backup. 0: never.
   int64_t expect_backup_ns = 0;
   mutable HealthMonitor health;
-  /// Whether the replica here is known to differ from the majority. Any thread.
-  std::function<bool(GroupId)> has_wrong_state = [](GroupId) { return false; };
+  /// Any thread.
+  std::function<ReplicaTrust(GroupId)> replica_trust = [](GroupId) {
+    return ReplicaTrust::kTrusted;
+  };
   /// A read that begins at `key` was served from a range. Any thread.
   std::function<void(GroupId, std::string_view key, size_t bytes)> on_range_read =
       [](GroupId, std::string_view, size_t) {};
@@ -91,7 +100,7 @@ struct NodeServiceContext {
   HealthFacts health_facts() const;
   bool is_node_dead(NodeId other) const;
   /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
-  /// that the request goes to another member.
+  /// that the request goes to another member. After a tie, only local reads are permitted.
   void read_trusted(GroupId group, host::ReadMode mode, Callback<void(host::ReadPermit)> done,
                     const host::Patience& patience = {}) const;
 };

@@ -90,6 +90,9 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
         eventually(lambda node=node: node.metric(DIFFERING) == 1, "the gauge")
     wait_degraded(cluster[2], "member set NODE")
     assert own_copy(cluster[1], path) == "?" + value[1:]
+    refusal = cluster[1].request("GET", path, headers={"Multiraft-Timeout": "1000"})
+    assert refusal.status == 503, refusal
+    assert kind == "range" or "none has a majority" in refusal.text()
 
     members = f"/v1/groups/{group}/members"
     assert cluster[2].ask("PUT", members + "?wait=30s", [2]).status == 200
@@ -98,6 +101,7 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     cluster.wait_voters(group, [1, 2, 3])
     wait_repaired(cluster, path, value)
     wait_repaired(cluster, path + "2", other)
+    assert cluster[1].ask("GET", path).text() == value
     # The operator may have chosen the wrong copy.
     for node in (1, 3):
         listed = json.loads(ctl(cluster[node], "set-aside", "list", "-o", "json"))["copies"]

@@ -247,7 +247,7 @@ class CensusTaker {
     add_problem(
         problems, undecided_,
         {"replicas_differ", "groups whose replicas differ, without a majority for one state",
-         see + "Reads may be wrong. Choose the copy to keep",
+         see + "Reads fail or may be wrong. Choose the copy to keep",
          "multiraftctl -g " + undecided_.first() + " member set NODE"});
     add_problem(problems, disputed_,
                 {"replicas_differ", "groups whose replicas differed at their last comparison",
