@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/feature.h"
+#include "base/returned_rights.h"
 
 namespace multiraft::node {
 namespace {
@@ -231,6 +232,12 @@ void EpochKeeper::raise(EpochRecords records) {
   const EpochRecord own = record();
   env_.event_log().warn("raising revisions after the start from copies",
                         {{"epoch", node_.controller().view()->epoch().text()}});
+  // Only secure nodes report their keys.
+  if (!node_.controller().view()->keys()->nodes.empty()) {
+    env_.event_log().warn(
+        "the copies may have older access rights",
+        {{"advice", returned_rights_warning("after the directories were copied")}});
+  }
   upkeep::RevisionRaiser::Options options;
   options.restored_ms = raising_ms_ = own.raise_ms;
   options.is_raised = [this, own, records = std::move(records)](GroupId group) {

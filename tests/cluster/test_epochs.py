@@ -85,6 +85,14 @@ def test_Copies_BeginAnEpochWithoutAFlag_AndAnotherOneEachTime(
     assert len(epochs) == 2
 
 
+def test_SecureCopy_SaysThatRightsMayHaveReturned(new_cluster: NewCluster) -> None:
+    node = new_cluster(security="strict").start(1)[1]
+    eventually(lambda: get_json(node, "/v1/auth/revocations")["nodes"], "the node reports its key")
+    assert node.stop() == 0
+    move_directory(node)
+    node.start().wait_ready().wait_logged("after the directories were copied may have returned")
+
+
 def test_MovingOneNodeAtATime_AndRenamingAll_BeginNoEpoch(new_cluster: NewCluster) -> None:
     cluster = start_split(new_cluster, 3)
     etags = write_all(cluster[1])
