@@ -128,7 +128,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
                   [this]() -> std::optional<std::string> {
                     if (awaits_epoch_) return "the node has started from a copy, and is not ready";
                     return services_[0]->version_wait();
-                  }});
+                  },
+                  [this] { return node_.cluster_clock().wall_ns(); }});
   epochs_.start([this] {
     set_closed(awaits_epoch_, false);
     is_open_ = true;

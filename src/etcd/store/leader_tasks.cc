@@ -80,7 +80,10 @@ void LeaderTasks::configure() {
   const mvcc::Settings settings{record.id, record.epoch, record.version,
                                 record.settings.quota_bytes};
   const auto first_revision = static_cast<int64_t>(record.settings.first_revision);
-  const int64_t now_ms = std::max<int64_t>(context_.env.clock().wall_ns(), 0) / env::kMillisecond;
+  // Either clock may be behind, and only a revision that is too low misleads clients.
+  const int64_t now_ms =
+      std::max<int64_t>({context_.env.clock().wall_ns(), context_.node.cluster_time_ns(), 0}) /
+      env::kMillisecond;
   const auto by_clock =
       static_cast<int64_t>(kv::store_revision_by_clock(static_cast<uint64_t>(now_ms)).value);
   propose(configuring_, [settings, first_revision, by_clock](mvcc::Origin origin) {

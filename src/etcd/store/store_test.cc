@@ -321,6 +321,16 @@ TEST_F(Settings, ANewEpoch_IsNotServedBeforeTheJump) {
   EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::store_revision_by_clock(now_ms).value));
 }
 
+TEST_F(Settings, ANewEpoch_OnALeaderWhoseClockIsBehind_JumpsByTheClustersTime) {
+  put(0, "k");
+  constexpr int64_t kYear2100Ms = 4'102'444'800'000;
+  for (auto& member : members_) member.cluster_time_ns = kYear2100Ms * env::kMillisecond;
+  ++record_.epoch;
+  publish();
+  ASSERT_TRUE(until_current());
+  EXPECT_GT(put(1, "k"), static_cast<int64_t>(kv::store_revision_by_clock(kYear2100Ms).value));
+}
+
 TEST_F(Settings, History_IsCompactedAndSweptByAge_ButNotEarlier) {
   record_.settings.compact_after_s = 100;
   publish();

@@ -60,6 +60,8 @@ struct StoresNode {
   /// Says what the node waits for while the cluster version is too low for serving, or while it
   /// lacks the epoch of a start from copies. Any thread.
   std::function<std::optional<std::string>()> version_wait = [] { return std::nullopt; };
+  /// The cluster's time since 1970; see nodes::ClusterClock. Any thread.
+  std::function<int64_t()> cluster_time_ns = [] { return int64_t{0}; };
 };
 
 /// For metrics; of this node only.

@@ -92,6 +92,7 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
     env::Environment& env = hosts.machine(i);
     admission_.emplace(host.pool(), env.clock(), std::vector{&host.executor(0)});
     node_ = {NodeId(i + 1), &host, &*admission_, {}, SimHosts::kElectionNs, 5 * env::kSecond};
+    node_.cluster_time_ns = [this] { return cluster_time_ns; };
     context.reset(new Context{env, host.executor(0), host, node_, options,
                               std::make_shared<SharedStoreState>(options), i + 1});
     host.inspect(SimHosts::kGroup, [&](const host::ReadPermit& permit) {
@@ -126,6 +127,7 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
   std::unique_ptr<Context> context;
   std::shared_ptr<Store> store;
   int snapshots = 0;
+  int64_t cluster_time_ns = 0;
 
  private:
   std::optional<admission::Controller> admission_;
