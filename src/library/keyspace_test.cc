@@ -410,6 +410,28 @@ TEST_F(KeyspaceTest, Feed_HasOneExclusiveConsumer_UntilAnotherTakesOver) {
   EXPECT_EQ(keys.feed("f", former).status().code(), StatusCode::kConflict);
 }
 
+TEST_F(KeyspaceTest, TwoConsumers_AfterOneHasAcknowledged_TheOtherSkipsNoChange) {
+  using Kind = KeyEvent::Kind;
+  Keyspace keys = start(options(1));
+  ASSERT_TRUE(keys.create_feed("f", {}));
+  const auto fast = value_of(keys.feed("f", {.checkpoint_ms = 100}));
+  auto slow = value_of(keys.feed("f"));
+  const KeyWatchPosition stored = events_until(*slow, Kind::kCheckpoint).back().position;
+  ASSERT_TRUE(slow->ack(stored));
+  value_of(keys.put("a", "1"));
+  ASSERT_TRUE(fast->ack(events_until(*fast, Kind::kCheckpoint, has_changes(1)).back().position));
+  value_of(keys.put("a", "2"));
+  nodes_[0].reset();
+
+  // The node has the first change only if it has replayed its log.
+  auto resumed = start(options(1)).feed("f", {stored, 100});
+  if (resumed) {
+    EXPECT_THAT(changes_in(events_until(**resumed, Kind::kCheckpoint)), ElementsAre("a=1", "a=2"));
+  } else {
+    EXPECT_EQ(resumed.status().code(), StatusCode::kNotFound) << resumed.status().to_string();
+  }
+}
+
 TEST_F(KeyspaceTest, FirstCopy_ContinuesAtItsProgress) {
   constexpr size_t kLargeKeys = 40;
   Keyspace keys = start_in_memory(1);
