@@ -134,6 +134,10 @@ struct KeyChange {
 
 /// For the keys from each border up to the next one, the revision through which a watch has
 /// delivered their changes. It is valid on every node, also after splits and merges.
+///
+/// One further entry, "~multiraft-timeline", is not a border: its number identifies the cluster and
+/// its epoch. Store it like the others. Calls return kNotFound for a position of another timeline,
+/// and cannot check one that lacks this entry.
 using KeyWatchPosition = std::map<std::string, uint64_t>;
 
 /// The changes of a span of keys. Those of one key come once and in order; those of different

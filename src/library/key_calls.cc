@@ -28,14 +28,6 @@ Status check_span(const KeySpan& span) {
   return Status::ok();
 }
 
-Status check_position(const KeySpan& span, const KeyWatchPosition& position) {
-  if (position.empty() ||
-      (position.begin()->first == span.start && Span(span).ends_after(position.rbegin()->first))) {
-    return Status::ok();
-  }
-  return {StatusCode::kInvalidArgument, "the position belongs to a watch of other keys"};
-}
-
 bool is_temporary(StatusCode code) {
   return code == StatusCode::kUnavailable || code == StatusCode::kUnknownOutcome ||
          code == StatusCode::kOverloaded || code == StatusCode::kNotLeader;

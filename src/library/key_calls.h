@@ -15,8 +15,6 @@ namespace multiraft::library {
 Status check_key(std::string_view key);
 Status check_value(std::string_view value);
 Status check_span(const KeySpan& span);
-/// An empty position fits every span.
-Status check_position(const KeySpan& span, const KeyWatchPosition& position);
 /// True if the same call may succeed later.
 bool is_temporary(StatusCode code);
 /// Revision 0: the key does not exist.

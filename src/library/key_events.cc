@@ -6,6 +6,7 @@
 
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
+#include "library/key_positions.h"
 
 namespace multiraft {
 namespace library {
@@ -19,7 +20,7 @@ ResumingStream::ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns)
     : gate_(std::move(gate)), span_(std::move(span)), checkpoint_ns_(checkpoint_ns) {}
 
 Status ResumingStream::open_at(const KeyWatchPosition& position) {
-  MR_RETURN_IF_ERROR(check_position(span_, position));
+  MR_RETURN_IF_ERROR(check_position(gate_, span_, position));
   point_.advance(position);
   MR_RETURN_IF_ERROR(connect());
   report_connection();

@@ -8,6 +8,7 @@
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
 #include "library/key_events.h"
+#include "library/key_positions.h"
 #include "multiraft/keyspace.h"
 
 namespace multiraft {
@@ -41,7 +42,7 @@ class ConsumedFeed final : public KeyFeed {
         stream_(gate, span_, options.checkpoint_ms * env::kMillisecond) {}
 
   Status open(const Keyspace& keys, const KeyFeedOptions& options) {
-    MR_RETURN_IF_ERROR(check_position(span_, options.position));
+    MR_RETURN_IF_ERROR(check_position(gate_, span_, options.position));
     const bool is_plain = access_ == KeyFeedAccess::kDefault && !options.progress && !options.idle;
     if (access_ == KeyFeedAccess::kExclusive || access_ == KeyFeedAccess::kTakeOver) {
       MR_RETURN_IF_ERROR(open_session(options));
@@ -64,7 +65,7 @@ class ConsumedFeed final : public KeyFeed {
   Status ack(const KeyWatchPosition& position) override {
     if (access_ == KeyFeedAccess::kLook) return invalid("KeyFeedAccess::kLook cannot acknowledge");
     if (position.empty()) return invalid("only the position of an event can be acknowledged");
-    MR_RETURN_IF_ERROR(check_position(span_, position));
+    MR_RETURN_IF_ERROR(check_position(gate_, span_, position));
     return route<service::Done>(gate_, kWrites,
                                 [&](keyspace::Router& router, auto done) {
                                   router.feeds().acknowledge(router.local_caller(), name_,

@@ -8,8 +8,8 @@
 #include "base/mutex.h"
 #include "keyspace/history/snapshots.h"
 #include "library/key_calls.h"
+#include "library/key_positions.h"
 #include "library/key_reads.h"
-#include "library/stream_reader.h"
 #include "multiraft/keyspace.h"
 
 namespace multiraft {
@@ -77,14 +77,23 @@ Result<keyspace::SnapshotId> snapshot_id_from(std::string_view text) {
   return std::move(*id);
 }
 
+/// A callback that reads the timeline for the position of a snapshot, and then calls `done`.
+template <class Done>
+auto with_timeline(const keyspace::Router& router, uint64_t& timeline, Done done) {
+  return [&router, &timeline, done = std::move(done)](auto reply) mutable {
+    if (reply.is_ok()) timeline = current_timeline(router);
+    done(std::move(reply));
+  };
+}
+
 class ClusterSnapshot final : public KeySnapshot {
  public:
   /// Only a snapshot that `is_owned` is renewed and released.
-  ClusterSnapshot(Gate gate, const keyspace::Snapshot& snapshot, bool is_owned)
+  ClusterSnapshot(Gate gate, const keyspace::Snapshot& snapshot, uint64_t timeline, bool is_owned)
       : gate_(std::move(gate)),
         id_(snapshot.id),
         span_{id_.start, id_.end},
-        position_(public_position(snapshot.position)),
+        position_(public_position(snapshot.position, timeline)),
         time_ms_(snapshot.time.value) {
     if (!is_owned) return;
     renewer_ = std::make_shared<SnapshotRenewer>(id_, snapshot.ttl_seconds);
@@ -146,26 +155,29 @@ Result<std::unique_ptr<KeySnapshot>> Keyspace::snapshot(const KeySpan& span,
       ttl_seconds > keyspace::kSnapshotTtlSecondsMax) {
     return library::invalid("the ttl_seconds of a snapshot must be from 3 to 86,400");
   }
+  uint64_t timeline = 0;
   const auto created = library::route<keyspace::Snapshot>(
       gate_, library::kReads, [&](keyspace::Router& router, auto done) {
         router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
-                                  std::move(done));
+                                  library::with_timeline(router, timeline, std::move(done)));
       });
   if (!created) return created.status();
   return std::unique_ptr<KeySnapshot>(
-      std::make_unique<library::ClusterSnapshot>(gate_, *created, /*is_owned=*/true));
+      std::make_unique<library::ClusterSnapshot>(gate_, *created, timeline, /*is_owned=*/true));
 }
 
 Result<std::unique_ptr<KeySnapshot>> Keyspace::open_snapshot(std::string_view id) const {
   const Result<keyspace::SnapshotId> parsed = library::snapshot_id_from(id);
   if (!parsed) return parsed.status();
+  uint64_t timeline = 0;
   const auto found = library::route<keyspace::Snapshot>(
       gate_, library::kReads, [&](keyspace::Router& router, auto done) {
-        router.snapshots().find(router.local_caller(), *parsed, std::move(done));
+        router.snapshots().find(router.local_caller(), *parsed,
+                                library::with_timeline(router, timeline, std::move(done)));
       });
   if (!found) return found.status();
   return std::unique_ptr<KeySnapshot>(
-      std::make_unique<library::ClusterSnapshot>(gate_, *found, /*is_owned=*/false));
+      std::make_unique<library::ClusterSnapshot>(gate_, *found, timeline, /*is_owned=*/false));
 }
 
 Status Keyspace::renew_snapshot(std::string_view id, uint32_t ttl_seconds) const {

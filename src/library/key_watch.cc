@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "library/key_calls.h"
+#include "library/key_positions.h"
 #include "library/stream_reader.h"
 
 namespace multiraft::library {
@@ -49,7 +49,7 @@ class BlockingWatch final : public KeyWatch {
 
 Result<std::unique_ptr<KeyWatch>> open_watch(std::shared_ptr<KeyspaceGate> gate,
                                              const KeySpan& span, const KeyWatchPosition& from) {
-  MR_RETURN_IF_ERROR(check_position(span, from));
+  MR_RETURN_IF_ERROR(check_position(gate, span, from));
   auto watch = std::make_unique<BlockingWatch>(std::move(gate));
   MR_RETURN_IF_ERROR(watch->open(span, from));
   return std::unique_ptr<KeyWatch>(std::move(watch));

@@ -424,7 +424,13 @@ TEST_F(KeyspaceTest, TwoConsumers_AfterOneHasAcknowledged_TheOtherSkipsNoChange)
   nodes_[0].reset();
 
   // The node has the first change only if it has replayed its log.
-  auto resumed = start(options(1)).feed("f", {stored, 100});
+  keys = start(options(1));
+  auto resumed = keys.feed("f", {stored, 100});
+  ASSERT_TRUE(comes_true([&] {
+    if (resumed.status().code() != StatusCode::kUnavailable) return true;
+    resumed = keys.feed("f", {stored, 100});
+    return false;
+  }));
   if (resumed) {
     EXPECT_THAT(changes_in(events_until(**resumed, Kind::kCheckpoint)), ElementsAre("a=1", "a=2"));
   } else {
@@ -466,6 +472,51 @@ TEST_F(KeyspaceTest, WatchOfEvents_SaysWhereItIs) {
   const auto resumed = value_of(keys.watch_events({}, {second.back().position}));
   EXPECT_THAT(changes_in(events_until(*resumed, Kind::kProgress, has_changes(1))),
               ElementsAre("a erased"));
+}
+
+TEST_F(KeyspaceTest, Position_OfAFormerCluster_IsRefused) {
+  Keyspace keys = start_in_memory(1);
+  ASSERT_TRUE(keys.create_feed("f", {}));
+  value_of(keys.put("a", "old"));
+  const std::vector<KeyWatchPosition> former = {
+      value_of(keys.watch({}))->position(), value_of(keys.snapshot())->position(),
+      events_until(*value_of(keys.watch_events({})), KeyEvent::Kind::kProgress).back().position};
+  nodes_[0].reset();
+
+  // The new cluster passes the revisions of these positions, and keeps its changes.
+  keys = start_in_memory(1);
+  ASSERT_TRUE(keys.create_feed("f", {}));
+  for (int i = 0; i < 50; ++i) value_of(keys.put("a", "new"));
+  const std::unique_ptr<KeyFeed> consumer = value_of(keys.feed("f"));
+  for (const KeyWatchPosition& position : former) {
+    for (const Status& status :
+         {keys.watch({}, position).status(), keys.watch_events({}, {position}).status(),
+          keys.feed("f", {position}).status(), consumer->ack(position)}) {
+      EXPECT_EQ(status.code(), StatusCode::kNotFound);
+      EXPECT_THAT(status.message(), HasSubstr("from another cluster"));
+    }
+  }
+}
+
+TEST_F(KeyspaceTest, Position_WithoutItsTimeline_IsAccepted) {
+  Keyspace keys = start_in_memory(1);
+  const std::unique_ptr<KeyWatch> first = value_of(keys.watch({}));
+  KeyWatchPosition position = first->position();
+  ASSERT_EQ(position.erase("~multiraft-timeline"), 1U);
+  value_of(keys.put("a", "1"));
+  const std::unique_ptr<KeyWatch> resumed = value_of(keys.watch({}, position));
+  EXPECT_THAT(changes_of(*resumed, 1), ElementsAre("a=1"));
+  EXPECT_TRUE(resumed->position().contains("~multiraft-timeline"));
+}
+
+TEST_F(KeyspaceTest, Position_WithABorderNamedLikeTheTimeline_KeepsBoth) {
+  Keyspace keys = start_in_memory(1);
+  const KeySpan span = KeySpan::with_prefix("~multiraft-timeline");
+  const std::unique_ptr<KeyWatch> first = value_of(keys.watch(span));
+  EXPECT_EQ(first->position().size(), 2U);
+  value_of(keys.put(span.start, "1"));
+  EXPECT_THAT(changes_of(*value_of(keys.watch(span, first->position())), 1),
+              ElementsAre(span.start + "=1"));
 }
 
 TEST_F(KeyspaceTest, KeysOnDisk_AreSplitBySize_AndSurviveARestart) {

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "keyspace/history/feeds.h"
 #include "library/composition.h"
+#include "library/key_positions.h"
 
 namespace multiraft::library {
 namespace {
@@ -15,18 +16,6 @@ namespace {
 constexpr size_t kDeliveryBytes = 256 * limits::kKiB;
 
 }  // namespace
-
-KeyWatchPosition public_position(const keyspace::WatchPosition& position) {
-  KeyWatchPosition copy;
-  for (const auto& [border, revision] : position) copy.emplace(border, revision.value);
-  return copy;
-}
-
-keyspace::WatchPosition internal_position(const KeyWatchPosition& position) {
-  keyspace::WatchPosition copy;
-  for (const auto& [border, revision] : position) copy.emplace(border, kv::Revision(revision));
-  return copy;
-}
 
 /// The half of a watch that is used on its worker.
 class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
@@ -40,8 +29,7 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
                           if_alive(weak_from_this(), [this] { deliver(false); }),
                           [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
                             if (!reply.is_ok()) return done(status_of_error(reply.error()));
-                            self->stream_ = std::get<0>(std::move(reply.result));
-                            done(public_position(self->stream_->position()));
+                            done(self->begin(std::get<0>(std::move(reply.result))));
                           });
   }
 
@@ -52,8 +40,7 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
                         if_alive(weak_from_this(), [this] { deliver(false); }),
                         [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
                           if (!reply.is_ok()) return done(status_of_error(reply.error()));
-                          self->stream_ = std::move(std::get<0>(reply.result).changes);
-                          done(public_position(self->stream_->position()));
+                          done(self->begin(std::move(std::get<0>(reply.result).changes)));
                         });
   }
 
@@ -71,6 +58,12 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
   }
 
  private:
+  Result<KeyWatchPosition> begin(std::unique_ptr<keyspace::ChangeStream> stream) {
+    stream_ = std::move(stream);
+    timeline_ = current_timeline(*router_);
+    return public_position(stream_->position(), timeline_);
+  }
+
   /// The stream is read only while a caller waits, so a slow program costs no memory.
   void deliver(bool is_late) {
     const std::shared_ptr<Deliver> waiting = waiting_.lock();
@@ -117,12 +110,13 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
     if (!events.empty() && events.back().kind == KeyEvent::Kind::kProgress) events.pop_back();
     const auto cut = batch.is_idle ? KeyEvent::Kind::kIdle : KeyEvent::Kind::kCheckpoint;
     events.push_back({.kind = batch.checkpoint ? cut : KeyEvent::Kind::kProgress,
-                      .position = public_position(stream_->position()),
+                      .position = public_position(stream_->position(), timeline_),
                       .time_ms = batch.checkpoint.value_or(kv::WallTime()).value});
   }
 
   keyspace::Router* router_ = nullptr;
   std::unique_ptr<keyspace::ChangeStream> stream_;
+  uint64_t timeline_ = 0;
   Delivery pending_;
   std::weak_ptr<Deliver> waiting_;
   Wake wake_ = Wake::kForChanges;
@@ -141,6 +135,17 @@ StreamReader::~StreamReader() {
 Result<KeyWatchPosition> StreamReader::open(const KeySpan& span, const KeyWatchPosition& from,
                                             int64_t checkpoint_ns,
                                             const std::optional<FeedSource>& feed) {
+  Result<KeyWatchPosition> opened = open_on_worker(span, from, checkpoint_ns, feed);
+  // An epoch may have begun since the caller checked the position, for example during an outage.
+  const uint64_t timeline = timeline_in(from);
+  if (opened && timeline != 0 && timeline != timeline_in(*opened)) return other_timeline();
+  return opened;
+}
+
+Result<KeyWatchPosition> StreamReader::open_on_worker(const KeySpan& span,
+                                                      const KeyWatchPosition& from,
+                                                      int64_t checkpoint_ns,
+                                                      const std::optional<FeedSource>& feed) {
   if (feed) {
     return gate_->call<KeyWatchPosition>(
         worker_, kReads, [&](node::KvNode& node, uint32_t worker, auto done) {

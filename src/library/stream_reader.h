@@ -13,9 +13,6 @@
 
 namespace multiraft::library {
 
-KeyWatchPosition public_position(const keyspace::WatchPosition& position);
-keyspace::WatchPosition internal_position(const KeyWatchPosition& position);
-
 /// For the stream of a feed.
 struct FeedSource {
   std::string name;
@@ -40,6 +37,7 @@ class StreamReader {
   ~StreamReader();
 
   /// Call it once, with a valid span and position. Returns the position at which the stream begins.
+  /// kNotFound: the changes are gone, or the position is from another timeline.
   Result<KeyWatchPosition> open(const KeySpan& span, const KeyWatchPosition& from,
                                 int64_t checkpoint_ns, const std::optional<FeedSource>& feed = {});
   /// Only after open() has succeeded, and until a delivery has ended the stream.
@@ -47,6 +45,10 @@ class StreamReader {
 
  private:
   class OnWorker;
+
+  Result<KeyWatchPosition> open_on_worker(const KeySpan& span, const KeyWatchPosition& from,
+                                          int64_t checkpoint_ns,
+                                          const std::optional<FeedSource>& feed);
 
   const Gate gate_;
   const uint32_t worker_;
