@@ -48,7 +48,7 @@ def build_typescript(project, package):
     program = "".join(blocks("typescript", "ts"))
     for name in ("main.mts", "main.mjs"):
         (project / name).write_text(program)
-    run('"$TOOLS/.bin/tsc" --strict --noEmit --skipLibCheck --module node16 --lib es2022'
+    run('"$TOOLS/.bin/tsc" --strict --noEmit --skipLibCheck --module nodenext --lib esnext'
         ' --typeRoots "$TOOLS/@types" --types node main.mts',
         project, TOOLS=str(package / "node_modules"))
     run("""node -e 'require("multiraft").Client.name'""", project)

@@ -287,7 +287,7 @@ export class Transaction {
 
   /** Returns false at a conflict. */
   async #commit(): Promise<boolean> {
-    if ([...this.#locks.keys()].some(({ lost }) => lost.aborted)) throw lockLost();
+    if (this.#locks.keys().some(({ lost }) => lost.aborted)) throw lockLost();
     const held = [...this.#locks.values()];
     if (this.#writes.size + held.length === 0 && this.#hasReadOneState) return true;
     const unchanged = this.#reads.comparisons();

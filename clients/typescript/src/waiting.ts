@@ -2,7 +2,7 @@ import { pauseMs } from "./policy";
 
 export type Signals = readonly (AbortSignal | undefined)[];
 
-// Each signal gets one listener, because Node.js warns if more than ten calls listen to a signal.
+// Each signal gets one listener, because adding a listener takes longer the more a signal has.
 const actions = new WeakMap<AbortSignal, Set<() => void>>();
 
 function actionsOf(signal: AbortSignal): Set<() => void> {
@@ -28,13 +28,11 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Returns false if a signal has ended the sleep. A background sleep lets the process exit. */
 export async function sleep(ms: number, signals: Signals, isBackground = false): Promise<boolean> {
-  let timer;
-  let unsubscribe = () => {};
-  await new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, Math.max(0, Math.min(ms, TIMER_MS_MAX)));
-    if (isBackground) timer.unref();
-    unsubscribe = onAbort(signals, resolve);
-  });
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, Math.max(0, Math.min(ms, TIMER_MS_MAX)));
+  if (isBackground) timer.unref();
+  const unsubscribe = onAbort(signals, resolve);
+  await promise;
   clearTimeout(timer);
   unsubscribe();
   return !signals.some((signal) => signal?.aborted);
