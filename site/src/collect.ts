@@ -2,8 +2,8 @@
 
 import fs from "node:fs";
 import { join, posix } from "node:path";
-import type Token from "markdown-it/lib/token.mjs";
-import { parse, textOf } from "./markdown";
+import type { Token } from "markdown-it";
+import { attributeOf, parse, textOf } from "./markdown";
 import { HOME, INDEX, isPicture, resolve, type Source } from "./page";
 
 export interface Page extends Source {
@@ -36,8 +36,8 @@ function read(root: string, path: string): Source {
 
 function linksOf(page: Page): string[] {
   return page.tokens.flatMap(({ children }) => children ?? []).flatMap((token) => {
-    const href = token.attrGet("href") ?? token.attrGet("src");
-    return href === null ? [] : resolve(page.path, href)?.path ?? [];
+    const href = attributeOf(token, "href") || attributeOf(token, "src");
+    return href ? resolve(page.path, href)?.path ?? [] : [];
   });
 }
 

@@ -2,7 +2,6 @@
 
 import fs from "node:fs";
 import { dirname, join, posix, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import Eleventy from "@11ty/eleventy";
 import { collect, type Page } from "./collect";
 import { brokenLinks } from "./links";
@@ -12,7 +11,7 @@ import { fileOf, INDEX, Refusal, type Source, urlOf } from "./page";
 import { searchScript } from "./search_index";
 
 /** The bundles of this code are in site/generated. */
-const SITE = fileURLToPath(new URL("..", import.meta.url));
+const SITE = dirname(import.meta.dirname);
 const SEARCH_INDEX = "assets/search-index.js";
 const ASSETS = {
   "assets/style.css": "theme/style.css",
@@ -106,13 +105,9 @@ export async function generate(input: Input, out: string): Promise<number> {
     (fs.statSync(out).isDirectory() && fs.readdirSync(out).length === 0);
   if (!isReplaceable) throw new Refusal(`${out} is not an earlier site; choose a new directory`);
   fs.mkdirSync(dirname(out), { recursive: true });
-  const work = fs.mkdtempSync(`${out}.`);
-  try {
-    const count = await write(input, join(work, "site"));
-    fs.rmSync(out, { recursive: true, force: true });
-    fs.renameSync(join(work, "site"), out);
-    return count;
-  } finally {
-    fs.rmSync(work, { recursive: true });
-  }
+  using work = fs.mkdtempDisposableSync(`${out}.`);
+  const count = await write(input, join(work.path, "site"));
+  fs.rmSync(out, { recursive: true, force: true });
+  fs.renameSync(join(work.path, "site"), out);
+  return count;
 }

@@ -11,22 +11,22 @@ import nginx from "highlight.js/lib/languages/nginx";
 import python from "highlight.js/lib/languages/python";
 import typescript from "highlight.js/lib/languages/typescript";
 import yaml from "highlight.js/lib/languages/yaml";
-import MarkdownIt from "markdown-it";
-import type Token from "markdown-it/lib/token.mjs";
+import MarkdownIt, { type Env, type Token } from "markdown-it";
 import { resolve, type Source, urlOf } from "./page";
 
 const LANGUAGES = { bash, cmake, cpp, go, ini, json, nginx, python, typescript, yaml };
 for (const [name, language] of Object.entries(LANGUAGES)) hljs.registerLanguage(name, language);
 
-/** What the rules get from the caller of parse() and render(). */
-interface Environment {
-  source: Source;
-}
+/** The rules get the source from the caller of parse() and render(). */
+const sourceOf = (env?: Env): Source => env?.source as Source;
 
 export const markdown = new MarkdownIt({ html: true });
 const { escapeHtml } = markdown.utils;
 
 export const parse = (source: Source): Token[] => markdown.parse(source.markdown, { source });
+
+export const attributeOf = (token: Token | undefined, name: string): string =>
+  String(token?.attrGet(name) ?? "");
 
 /** The text of an inline token without its markup. */
 export function textOf(inline: Token | undefined): string {
@@ -49,7 +49,7 @@ export function termAt(tokens: Token[], i: number): string | undefined {
 }
 
 markdown.core.ruler.push("anchors", ({ tokens, env }) => {
-  const anchorOf = (env as Environment).source.symbols ? symbolAnchor : headingAnchor;
+  const anchorOf = sourceOf(env).symbols ? symbolAnchor : headingAnchor;
   const taken = new Set<string>();
   const name = (token: Token, wanted: string): void => {
     let id = wanted;
@@ -77,11 +77,11 @@ function localUrl(source: Source, href: string): string {
   return target ? urlOf(source.path, target) : href;
 }
 
-rules.link_open = (tokens, i, _options, { source }: Environment) =>
-  `<a href="${escapeHtml(localUrl(source, tokens[i]?.attrGet("href") ?? ""))}">`;
+rules.link_open = (tokens, i, _options, env) =>
+  `<a href="${escapeHtml(localUrl(sourceOf(env), attributeOf(tokens[i], "href")))}">`;
 
-rules.image = (tokens, i, _options, { source }: Environment) => {
-  const url = localUrl(source, tokens[i]?.attrGet("src") ?? "");
+rules.image = (tokens, i, _options, env) => {
+  const url = localUrl(sourceOf(env), attributeOf(tokens[i], "src"));
   return `<img src="${escapeHtml(url)}" alt="${escapeHtml(textOf(tokens[i]))}">`;
 };
 
@@ -103,13 +103,13 @@ function linkSymbols(html: string, source: Source): string {
   });
 }
 
-rules.fence = (tokens, i, _options, { source }: Environment) => {
+rules.fence = (tokens, i, _options, env) => {
   const { info = "", content = "" } = tokens[i] ?? {};
   const [language = "", role] = info.split(" ");
   const html = hljs.getLanguage(language)
     ? hljs.highlight(content, { language, ignoreIllegals: true }).value
     : escapeHtml(content);
-  const code = role === "signature" ? linkSymbols(html, source) : html;
+  const code = role === "signature" ? linkSymbols(html, sourceOf(env)) : html;
   const label = role ? ` class="${escapeHtml(role)}"` : "";
   return `<pre${label} tabindex="0"><code>${code}</code></pre>\n`;
 };

@@ -1,7 +1,7 @@
 // Derives the navigation from the index of the manual, so that there is no second list of pages.
 
 import type { Page } from "./collect";
-import { textOf } from "./markdown";
+import { attributeOf, textOf } from "./markdown";
 import { resolve } from "./page";
 
 export interface Item {
@@ -28,7 +28,7 @@ export function chaptersOf(index: Page, pages: Map<string, Page>): Chapter[] {
     if (token.type === "tr_close") column = 0;
     if (token.type === "td_open") column++;
     token.children?.forEach((child, j, children) => {
-      const href = child.attrGet("href");
+      const href = attributeOf(child, "href");
       const page = href && pages.get(resolve(index.path, href)?.path ?? "");
       const chapter = chapters.at(-1);
       if (!page || !chapter || listed.has(page.path)) return;

@@ -1,9 +1,9 @@
 // Builds the index of the search.
 
 import MiniSearch from "minisearch";
-import type Token from "markdown-it/lib/token.mjs";
+import type { Token } from "markdown-it";
 import type { Page } from "./collect";
-import { termAt, textOf } from "./markdown";
+import { attributeOf, termAt, textOf } from "./markdown";
 import { fileOf } from "./page";
 import { INDEX_OPTIONS, type Passage, type SearchData } from "./terms";
 
@@ -35,10 +35,10 @@ function passagesOf(page: Page): Omit<Passage, "id">[] {
   page.tokens.forEach((token, i, tokens) => {
     const term = termAt(tokens, i);
     if (token.type === "heading_open" && i > 0) {
-      current = section = begin(textOf(tokens[i + 1]), token.attrGet("id"), 1);
+      current = section = begin(textOf(tokens[i + 1]), attributeOf(token, "id"), 1);
     } else if (term && termLevel === undefined && !page.symbols) {
       // A list of all flags would otherwise be a single result.
-      current = begin(term, token.attrGet("id"), 0.5);
+      current = begin(term, attributeOf(token, "id"), 0.5);
       if (section.heading !== page.title) current.page += ` › ${section.heading}`;
       termLevel = token.level;
     } else if (token.nesting < 0 && token.level === termLevel) {
