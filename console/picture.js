@@ -3,11 +3,11 @@
 import { spawn } from "node:child_process";
 import console from "node:console";
 import fs from "node:fs";
-import { URL, fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { Tab, startBrowser } from "./tests/browser.js";
 import { Cluster, eventually } from "./tests/cluster.js";
 
-const pathOf = (file) => fileURLToPath(new URL(`../${file}`, import.meta.url));
+const pathOf = (file) => join(import.meta.dirname, "..", file);
 const PICTURE = pathOf("docs/pictures/ranges.png");
 const RANGES_MIN = 14;
 

@@ -1,7 +1,7 @@
 // The frame around all screens: navigation, the state of the cluster, and who is signed in.
 
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import { type Api, get } from "./lib/api";
 import { place } from "./lib/location";
 import { OutdatedContext, usePoll } from "./lib/poll";
@@ -74,7 +74,7 @@ export function Shell() {
       show: () => <Users selected={parameters.name} /> },
   ] satisfies Page[]).filter(({ isAllowed }) => isAllowed);
   const page = pages.find(({ name }) => name === screen) ?? (screen ? undefined : pages[0]);
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = `${page?.title ?? "Not found"} · multiraft`;
     return () => void (document.title = "multiraft");
   }, [page?.title]);

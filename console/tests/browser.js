@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import process from "node:process";
-import { URL, fileURLToPath } from "node:url";
 import axe from "axe-core";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
@@ -16,7 +15,7 @@ const OTHER_NODE_IS_GONE = /status of (404|503).*[?&]node=/;
 
 /** With CONSOLE_FROM_SOURCE=1, these replace the script and the styles that the server has. */
 const { outputFiles: FROM_SOURCE = [] } = process.env.CONSOLE_FROM_SOURCE ? await build({
-  entryPoints: [fileURLToPath(new URL("../src/main.tsx", import.meta.url))],
+  entryPoints: [`${import.meta.dirname}/../src/main.tsx`],
   bundle: true, target: "es2022", outfile: "/console.js", write: false,
 }) : {};
 

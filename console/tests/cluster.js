@@ -7,11 +7,11 @@ import http from "node:http";
 import https from "node:https";
 import net from "node:net";
 import os from "node:os";
+import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as pause } from "node:timers/promises";
-import { URL, fileURLToPath } from "node:url";
 
-export const BUILD = fileURLToPath(new URL("../../build", import.meta.url));
+export const BUILD = join(import.meta.dirname, "../../build");
 export const BIN = process.env.MULTIRAFT_BIN_DIR ?? `${BUILD}/release/bin`;
 export const DEADLINE_MS = Number(process.env.CONSOLE_DEADLINE_MS ?? 60_000);
 

@@ -1,6 +1,6 @@
 // One line over the last 15 minutes.
 
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { compact } from "../lib/format";
@@ -20,9 +20,10 @@ const clock = (seconds: number) => new Date(seconds * 1_000).toLocaleTimeString(
 export function Chart({ title, unit, colour, times, values }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const pointed = useRef<HTMLSpanElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(null);
 
-  useEffect(() => {
+  // Preact cleans up a plain effect a frame after it has cleared the refs, which the chart uses.
+  useLayoutEffect(() => {
     const element = box.current!;
     const style = (name: string) => () => getComputedStyle(element).getPropertyValue(name);
     const axis = {
