@@ -95,8 +95,12 @@ Result<std::string> find_use(client::Client& client, client::Client& direct) {
     if (*kind == GroupKind::kOpenStore) return "store " + to_string(id) + " is open";
   }
   for (const GroupId group : keyspaces) {
-    const RestoreNeeds needs =
-        group ? RestoreNeeds{.groups = {{group, 0}}} : RestoreNeeds{.spans = {{"", ""}}};
+    RestoreNeeds needs;
+    if (group) {
+      needs.groups = {{group, 0}};
+    } else {
+      needs.spans = {{"", ""}};
+    }
     if (!find_restore_obstacle(needs, *cluster).refusal) {
       if (group == registry::kDefaultGroup && is_default_group_dispensable(client)) continue;
       return name_of_keyspace(group) + " is unavailable, and may have keys";

@@ -72,7 +72,8 @@ backup::Clients clients_of(Session& session) {
 /// Says so if the backup lacks keys that were closed as lost.
 bool report_lost_keys(Session& session, backup::Source& source) {
   const Result<registry::RegistryView> saved = source.read_registry();
-  const Status whole = saved ? backup::check_no_lost_keys(source.describe(), *saved) : Status::ok();
+  if (!saved) return false;
+  const Status whole = backup::check_no_lost_keys(source.describe(), *saved);
   if (!whole) session.complain(whole.message() + ". Keep a backup from before the loss");
   return !whole;
 }
