@@ -11,6 +11,9 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("MULTIRAFT_BUILD_DIR", ROOT / "build/release"))
 PROGRAMS = ("multiraft", "multiraftctl", "multiraft-log")
+RUNTIME = ("libstdc++.so.6", "libgcc_s.so.1")
+# A runtime that was built for an older glibc also names libdl and libpthread.
+GLIBC = {"libc.so.6", "libm.so.6", "libresolv.so.2", "libdl.so.2", "libpthread.so.0"}
 
 
 def run(*command, **options):
@@ -132,7 +135,36 @@ def test_Library_FitsIntoASharedObject(unpacked, tmp_path):
 def test_ProgramOfTheArchive_LoadsOnlyGlibcFromTheSystem(unpacked, program):
     loaded = re.findall(r"(\S+) => (\S+)", run("ldd", unpacked / "archive/bin" / program))
     outside = {name for name, path in loaded if not path.startswith(str(unpacked / "archive"))}
-    assert outside in ({"libc.so.6"}, {"libc.so.6", "libm.so.6"})
+    assert "libc.so.6" in outside and outside <= GLIBC
+
+
+@pytest.mark.parametrize("tree", ["programs/usr", "archive"])
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_Program_LoadsThePackagedRuntime(unpacked, tree, program):
+    loaded = dict(re.findall(r"(\S+) => (\S+)", run("ldd", unpacked / tree / "bin" / program)))
+    for name in RUNTIME:
+        assert pathlib.Path(loaded[name]).resolve() == unpacked / tree / "lib/multiraft" / name
+
+
+@pytest.mark.parametrize("tree", ["programs/usr", "archive"])
+def test_Runtime_IsStripped_AndHasNoSearchPath_AndHasItsLicence(unpacked, tree):
+    for name in RUNTIME:
+        facts = run("readelf", "--wide", "--sections", "--dynamic",
+                    unpacked / tree / "lib/multiraft" / name)
+        assert not re.search(r"\.symtab|\.debug_|RPATH|RUNPATH", facts)
+    notices = unpacked / tree / "share/doc/multiraft/third-party/gcc"
+    assert re.search(r"(?s)of GCC (\d+\.\d+\.\d+)\..*https://\S+/gcc-\1/",
+                     (notices / "NOTICE").read_text())
+    assert "Version 3, 29 June 2007" in (notices / "COPYING3").read_text()
+    assert "GCC RUNTIME LIBRARY EXCEPTION" in (notices / "COPYING.RUNTIME").read_text()
+
+
+def test_Package_CarriesOnlyTheRuntime_AndDependsOnTheOtherLibraries(unpacked):
+    carried = {path.name for path in (unpacked / "programs/usr/lib/multiraft").iterdir()}
+    assert carried == set(RUNTIME)
+    depends = re.search("Depends: (.*)", (unpacked / "programs/DEBIAN/control").read_text())[1]
+    assert "libc6 (>= " in depends and "libssl3" in depends
+    assert "libstdc++" not in depends and "libgcc" not in depends
 
 
 def test_Libcurl_IsADependency_AndIsInTheArchive(unpacked):
@@ -149,7 +181,7 @@ def test_Libcurl_IsADependency_AndIsInTheArchive(unpacked):
     loaded = re.findall(r"calling init: (\S+)", done.stderr)
     outside = {path.rpartition("/")[2] for path in loaded if not path.startswith(str(unpacked))}
     assert any(path.endswith("/libcurl.so.4") for path in loaded)
-    assert all(name.startswith(("ld-", "libc.", "libm.", "libresolv.")) for name in outside)
+    assert all(name in GLIBC or name.startswith("ld-") for name in outside)
     assert "(1 attempt)" in done.stderr
 
 
