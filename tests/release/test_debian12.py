@@ -3,6 +3,7 @@
 import shutil
 
 from roots import CHECKOUT, Root, Sandbox, first_commands, first_program, run
+from toolchain import with_toolchain
 
 # Starts the unit's command as its user. The node is killed when the script ends.
 PRELUDE = r"""
@@ -45,11 +46,12 @@ def test_Package_StoresAKey_AndKeepsItOverAnUpgradeAndAPurge(debian12, packages,
 
 
 def test_Library_LinksIntoAProgram_AndIntoASharedObject(debian12, packages):
-    debian12.install("./libmultiraft-dev_*.deb g++ cmake make", packages)
+    debian12.install("./libmultiraft-dev_*.deb libc6-dev binutils make", packages)
     (debian12.path / "tmp/auction.cc").write_text(first_program())
     (debian12.path / "tmp/CMakeLists.txt").write_text("""
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(auction CXX)
+        set(CMAKE_CXX_STANDARD 20)
         find_package(multiraft REQUIRED)
         add_library(auction SHARED auction.cc)
         target_link_libraries(auction PRIVATE multiraft::multiraft)""")
@@ -57,7 +59,7 @@ def test_Library_LinksIntoAProgram_AndIntoASharedObject(debian12, packages):
         cd /tmp; cmake -B build; cmake --build build
         c++ -Lbuild -lauction -Wl,-rpath,/tmp/build -o by_cmake
         c++ build/CMakeFiles/auction.dir/*.o $(pkg-config --libs multiraft) -o by_pkg_config
-        ./by_cmake state; ./by_pkg_config state""")
+        ./by_cmake state; ./by_pkg_config state""", with_toolchain(Sandbox()))
     assert "highest: 10" in said and "highest: 20" in said
 
 

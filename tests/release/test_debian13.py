@@ -1,12 +1,13 @@
-"""One build on Debian 13, with its compiler and Boost, as a part of another project."""
+"""One build on Debian 13, with its libraries, as a part of another project."""
 
 import re
 
 from roots import CHECKOUT, Root, Sandbox, first_program, run
 from s3_mock import MockS3
+from toolchain import with_toolchain
 
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(auction CXX)
 include(FetchContent)
 FetchContent_Declare(multiraft GIT_REPOSITORY file:///project/multiraft.git GIT_TAG {commit})
@@ -41,13 +42,13 @@ VERIFY = "/project/build/_deps/multiraft-build/bin/multiraftctl backup verify s3
 
 def test_Sources_FromAGitUrl_BuildWithoutWarnings_AndRun(folder):
     root = Root.cached("trixie", "trixie-build")
-    root.shell("/scripts/deps build", Sandbox(mounts={"/scripts:ro": CHECKOUT / "scripts"},
-                                              network="host"))
+    root.shell("/scripts/deps build", with_toolchain(
+        Sandbox(mounts={"/scripts:ro": CHECKOUT / "scripts"}, network="host")))
     commit = run("git", "-C", CHECKOUT, "rev-parse", "HEAD").strip()
     run("git", "clone", "--bare", "--depth=1", f"file://{CHECKOUT}", folder / "multiraft.git")
     (folder / "CMakeLists.txt").write_text(PROJECT.format(commit=commit))
     (folder / "auction.cc").write_text(first_program())
-    sandbox = Sandbox(mounts={"/project": folder})
+    sandbox = with_toolchain(Sandbox(mounts={"/project": folder}))
     log = root.shell(BUILD, sandbox)
     print(log)
     assert re.findall(r"(?im)^.*\b(?:warning|error)\b:? .*", log) == []
@@ -59,5 +60,5 @@ def test_Sources_FromAGitUrl_BuildWithoutWarnings_AndRun(folder):
         s3.page_size = 1
         s3.objects = {f"prod/{file.name}": file.read_bytes() for file in folder.glob("saved/*")}
         variables = {name: value for name, value in s3.environment().items() if "AWS_" in name}
-        root.shell(VERIFY, Sandbox(sandbox.mounts, variables, network="host"))
+        root.shell(VERIFY, with_toolchain(Sandbox({"/project": folder}, variables, network="host")))
         assert any("continuation-token" in request.query for request in s3.requests)

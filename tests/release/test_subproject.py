@@ -28,7 +28,7 @@ def test_PlainBuild_IsOptimised_AndHasThePrograms(folder):
 def test_Subdirectory_GivesTheLibraryAlone_AndLeavesItsParentAsItIs(folder):
     (folder / "main.cc").write_text("int main() {}\n")
     (folder / "CMakeLists.txt").write_text(f"""
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(parent CXX)
         set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
         add_subdirectory({CHECKOUT} multiraft)
