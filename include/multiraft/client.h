@@ -18,8 +18,6 @@
 // A response counts only if it echoes the X-Request-Id of its request, and names no other cluster
 // than the one that the client has reached first or was given.
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -27,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "multiraft/any_invocable.h"
 #include "multiraft/status.h"
 
 namespace multiraft::client {

@@ -11,8 +11,6 @@
 // from callbacks or listeners; that aborts. After the errors kUnavailable, kOverloaded and
 // kNotLeader nothing has happened, and the call can be repeated.
 
-#include <absl/functional/any_invocable.h>
-
 #include <concepts>
 #include <cstdint>
 #include <memory>
@@ -23,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "multiraft/any_invocable.h"
 #include "multiraft/bytes.h"
 #include "multiraft/listener.h"
 #include "multiraft/memory_state_machine.h"

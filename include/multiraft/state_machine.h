@@ -4,8 +4,6 @@
 // apply() must be deterministic: it may depend only on the state and the command. No clock, no
 // random number, no setting that differs between nodes (trap 44).
 
-#include <absl/functional/any_invocable.h>
-
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -14,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "multiraft/any_invocable.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
