@@ -45,8 +45,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # -Wconversion is to mean what it means to g++, or code that passes there would fail here.
   target_compile_options(mr_flags INTERFACE -Wthread-safety -Wno-sign-conversion
                                             "SHELL:-Xclang -fno-pch-timestamp")
-  # Debian's rapidcheck uses deprecated types.
-  target_compile_options(mr_flags INTERFACE -Wno-deprecated-declarations)
+  # Debian's rapidcheck uses deprecated types, and its Abseil uses __COUNTER__.
+  target_compile_options(mr_flags INTERFACE -Wno-deprecated-declarations -Wno-c2y-extensions)
 endif()
 
 # For code that does not ship. The preset `dev` has the debug information.

@@ -81,8 +81,10 @@ class KeyValueStore {
 template <size_t I, class T>
 requires std::is_same_v<std::remove_cvref_t<T>, KeyValue>
 auto&& get(T&& item) {
+  // NOLINTBEGIN(bugprone-use-after-move): each field is forwarded once.
   return std::get<I>(std::forward_as_tuple(std::forward<T>(item).key, std::forward<T>(item).value,
                                            std::forward<T>(item).revision));
+  // NOLINTEND(bugprone-use-after-move)
 }
 
 }  // namespace multiraft

@@ -407,8 +407,10 @@ class Keyspace {
 template <size_t I, class T>
 requires std::is_same_v<std::remove_cvref_t<T>, KeyResult>
 auto&& get(T&& item) {
+  // NOLINTBEGIN(bugprone-use-after-move): each field is forwarded once.
   return std::get<I>(std::forward_as_tuple(std::forward<T>(item).found, std::forward<T>(item).value,
                                            std::forward<T>(item).revision));
+  // NOLINTEND(bugprone-use-after-move)
 }
 
 /// Likewise, that of a KeyEvent has seven names, and that of a KeyFeedStatus five.

@@ -49,8 +49,8 @@ class WatchedCluster {
       if (found == cluster_.ranges.end() || !found->second.members.contains(id_)) {
         return done({service::Error{StatusCode::kWrongNode, "not here", {}}, {}});
       }
-      request.is_whole = [this, group, version = found->second.keys.version] {
-        return cluster_.ranges.contains(group) && cluster_.ranges.at(group).keys.version == version;
+      request.is_whole = [this, group, opened = found->second.keys.version] {
+        return cluster_.ranges.contains(group) && cluster_.ranges.at(group).keys.version == opened;
       };
       done({service::WatchAnswer{service::Watch::start(feed.open(group, found->second.revision),
                                                        std::move(request), *cluster_.executor,
