@@ -94,7 +94,7 @@ export class Tab {
   async act(name, fields) {
     await this.submit(name, fields);
     await this.page.waitForFunction(() => !document.querySelector("dialog:not(:has(.notice))"));
-    assert.deepEqual(await this.page.locator("dialog .notice").allTextContents(), [], name);
+    assert.deepEqual(await this.page.locator("dialog .notice").allTextContents(), []);
   }
 
   /** Checks what is shown in both colours and widths, and keeps pictures in build/console. */

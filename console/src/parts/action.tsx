@@ -106,6 +106,7 @@ function Dialog({ action }: { action: Action }) {
   async function submit(form: HTMLFormElement, run = action.run) {
     const values = valuesOf(form);
     setBusy(true);
+    setFailure("");
     try {
       const result = await run?.(values);
       dialog.current?.close();
