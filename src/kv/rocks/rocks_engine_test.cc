@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <mutex>
@@ -269,6 +270,15 @@ TEST_F(RocksTest, RetriesDuringARecovery_DoNotReachTheDatabase) {
   EXPECT_TRUE(machine_->restore(LogIndex(2'000), Term(1)).is_ok());
 }
 
+/// A background job holds the files that it has seen until it ends, also if they were replaced.
+void expect_disk_bytes_below(KvEngine& engine, uint64_t limit) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  while (engine.stats().disk_bytes >= limit && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::yield();
+  }
+  EXPECT_LT(engine.stats().disk_bytes, limit);
+}
+
 TEST_F(RocksTest, Reclaim_WhatWasDeleted_LeavesTheDisk) {
   machine_ = open_group(*engine_, 1);
   fill(*machine_, 2'000);
@@ -284,7 +294,7 @@ TEST_F(RocksTest, Reclaim_WhatWasDeleted_LeavesTheDisk) {
   for (int i = 0; i < 1'900; ++i) deletes.push_back(encode_delete(key(i)));
   run(*engine_, *machine_, deletes);
   reclaim();
-  EXPECT_LT(engine_->stats().disk_bytes, full / 4);
+  expect_disk_bytes_below(*engine_, full / 4);
   EXPECT_EQ(contents_of(*machine_).size(), 100u);
 }
 
@@ -307,7 +317,7 @@ TEST_F(RocksTest, Reclaim_AfterACompactionFoundNoRoom_GivesBackWhatWasDeleted) {
   }
 
   reclaim();
-  EXPECT_LT(engine_->stats().disk_bytes, full / 4);
+  expect_disk_bytes_below(*engine_, full / 4);
   EXPECT_EQ(contents_of(*machine_).size(), 100u);
 }
 
