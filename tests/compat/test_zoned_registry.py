@@ -34,16 +34,19 @@ def test_Registry_KeepsZonesBoundariesAndBackups(cluster, is_isolated, release, 
     unpack(release / archive, cluster.folder)
     cluster.flags += QUICK_MERGES
     one, two, three = add_nodes(cluster)
-    start([one, two], NEXT_DAY)
-    wait_zones(one)  # Only the registry has the zone of a node that is down.
+    # Only the registry has the zone of a node that is down, but an old cluster needs all nodes.
+    is_old = release.name in BEFORE_0_5
+    start([one, two, three] if is_old else [one, two], NEXT_DAY)
+    wait_zones(one)
     recorded = load_expected(cluster.folder)["backups"]
     for old, new in zip(recorded, backup_records(two), strict=True):
         assert old.items() <= new.items()
 
-    three.env = one.env
-    three.start().wait_ready()
+    if not is_old:
+        three.env = one.env
+        three.start().wait_ready()
     check_only_the_released_boundary_is_removed(one, Clock(cluster.folder, NEXT_DAY))
-    assert [group.id for group in read_groups(one)] == ([1] if release.name in BEFORE_0_5 else [])
+    assert [group.id for group in read_groups(one)] == ([1] if is_old else [])
 
 
 @pytest.mark.parametrize("release", releases_since_0_4(BACKUP), ids=lambda path: path.name)
