@@ -47,6 +47,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
                                             "SHELL:-Xclang -fno-pch-timestamp")
   # Debian's rapidcheck uses deprecated types, and its Abseil uses __COUNTER__.
   target_compile_options(mr_flags INTERFACE -Wno-deprecated-declarations -Wno-c2y-extensions)
+  # libstdc++ asks to unroll loops that sanitized code cannot unroll.
+  target_compile_options(mr_flags INTERFACE -Wno-pass-failed)
 endif()
 
 # For code that does not ship. The preset `dev` has the debug information.
