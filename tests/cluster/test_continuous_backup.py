@@ -193,6 +193,7 @@ def test_GroupThatIsDown_LeavesTheKeysProtected_AndIsSavedLater(new_cluster, loc
     cluster[4].start()
     location.follow([node])
     eventually(lambda: len(location.inspect(node)["archives"]) > 1, "the groups are saved", 120)
+    location.next_point(node)  # Earlier points still lack the group.
     assert values_of(read_items(restored(new_cluster, location), group_space(7))) == {"k": "v"}
 
 

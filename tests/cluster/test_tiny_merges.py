@@ -3,6 +3,7 @@
 import os
 import pathlib
 import subprocess
+import time
 from collections.abc import Callable
 
 import pytest
@@ -75,8 +76,7 @@ def test_Queue_LeavesNoEmptyRanges_AlsoAfterANodeWasDown(new_cluster: NewCluster
 def test_MergedRange_WithoutWrites_ForgetsIdempotencyKeysBeyondItsLimit(
     new_cluster: NewCluster,
 ) -> None:
-    # No key is forgotten in its first 125 seconds, so the merges wait for longer than that.
-    node = new_cluster(flags=["-election_ms=300", "-split_ops=0", "-merge_after_s=126"]).start(1)[1]
+    node = new_cluster(flags=["-election_ms=300", "-split_ops=0", "-merge_after_s=1"]).start(1)[1]
     split(node, *"bcdefghijkl")
     oldest = ("PUT", "/v1/kv/a", b"v", first_attempt(node, "oldest"))
     assert node.ask(*oldest).status == 204
@@ -84,8 +84,9 @@ def test_MergedRange_WithoutWrites_ForgetsIdempotencyKeysBeyondItsLimit(
         write_with_new_keys(node, f"/v1/kv/{key}", KEYS_MAX)
     newest = ("PUT", "/v1/kv/a", b"v", first_attempt(node, "newest"))
     assert node.ask(*newest).status == 204
+    time.sleep(126)  # No key is forgotten in its first 125 seconds.
     ctl(node, "range", "release", "--all")
-    eventually(lambda: len(borders(node)) == 1, "all ranges are merged", 300)
+    eventually(lambda: len(borders(node)) == 1, "all ranges are merged", 120)
     eventually(lambda: node.request(*oldest).status == 504, "the oldest key is forgotten")
     assert node.ask(*newest).headers["Idempotency-Replayed"] == "true"
 
