@@ -76,6 +76,10 @@ enum class Feature : uint32_t {
   kReplacedDisks = 7,        ///< A node that is in no explicit group survives the loss of its disk.
   kStrictPuts = 7,           ///< A put that keeps its TTL, and has none, fails for a missing key.
   kMarkedPageTokens = 7,     ///< The page token of a scan says whether it read a snapshot.
+  kLogEnds = 7,              ///< A state directory records the newest segment of each log.
+  kGroupFloors = 7,          ///< A group that reuses a number starts above the earlier revisions.
+  kRestoredPorts = 7,        ///< A restore brings back the former ports of stores.
+  kStoreRequestLimits = 7,   ///< Each store limits its transactions and requests by own settings.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }
