@@ -29,7 +29,8 @@ type call struct {
 
 	open             []*attempt // The oldest is the first.
 	done             chan *attempt
-	first, failed    *attempt // The first attempt, and the one that has failed last.
+	first, failed    *attempt  // The first attempt, and the one that has failed last.
+	setbacks         []setback // One for each address that has failed.
 	hedges, failures int
 	pausedUntil      instant
 	reaction         reaction // To the attempt that has failed last.
@@ -41,6 +42,13 @@ type call struct {
 
 	reason   *Error // The best explanation so far for a failure of the call.
 	isFailed bool   // The call sends nothing more, and only waits for its open attempts.
+}
+
+// setback is the last attempt of a call that has failed at an address.
+type setback struct {
+	to        *address
+	startedAt instant
+	waited    time.Duration
 }
 
 // call returns the attempt that has decided the call. It is nil only together with an error.
@@ -203,6 +211,7 @@ func (c *call) isObsolete() bool {
 
 func (c *call) needs() (n needs) {
 	n.since, n.needsTime = c.began, c.request.isWrite && !c.mayBeApplied()
+	n.setbacks = c.setbacks
 	if n.avoid[0] = c.request.avoid; c.failed != nil {
 		n.avoid[0] = c.failed.to
 	}
@@ -267,7 +276,7 @@ func (c *call) conclude(a *attempt) bool {
 	c.cluster.observe(a)
 	next := c.reactTo(a)
 	if next.action != actionRetry && (len(c.open) > 1 || c.failed != nil) {
-		c.cluster.noteRecovery(c.first, c.open[0], a)
+		c.cluster.noteRecovery(c.setbacks, c.open, a)
 	}
 	if next.needsLane && len(c.open) == 1 {
 		c.ticket.pauseLaneSlot(a.startedAt)
@@ -291,11 +300,23 @@ func (c *call) conclude(a *attempt) bool {
 		retryAfter = a.field("Retry-After")
 	}
 	c.failed, c.reaction = a, next
+	c.noteSetback(a)
 	c.pausedUntil = clock() + retryPause(c.failures, retryAfter, randomFraction())
 	c.failures++
 	// A write that can never be sent again has no reason to wait for its deadline.
 	c.isFailed = c.isFailed || (c.isInDoubt && c.idempotencyTime == 0)
 	return false
+}
+
+func (c *call) noteSetback(a *attempt) {
+	latest := setback{to: a.to, startedAt: a.startedAt, waited: clock() - a.startedAt}
+	for i := range c.setbacks {
+		if c.setbacks[i].to == a.to {
+			c.setbacks[i] = latest
+			return
+		}
+	}
+	c.setbacks = append(c.setbacks, latest)
 }
 
 func (c *call) reactTo(a *attempt) reaction {

@@ -43,7 +43,9 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 	c := &caller{lifetime: newLifetime(), admission: newAdmission(), timeout: s.timeout}
 	c.pool = newPool(c.lifetime, files)
 	c.cluster = newCluster(c.pool, given, s.cluster)
-	c.cluster.discover = c.discover
+	if !s.lacksDiscovery {
+		c.cluster.discover = c.discover
+	}
 	client := &Client{Keyspace{caller: c, closers: &closerSet{}}}
 	if s.group != 0 {
 		client.Keyspace = *client.Group(s.group)

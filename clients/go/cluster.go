@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,22 +17,26 @@ const (
 // cluster is what a client knows about its cluster, and chooses the address of each attempt. All
 // calls use the same address, so that only those in progress wait for a frozen node.
 //
-// Its methods are spread over health.go, hedge.go, identity.go, names.go, discovery.go and
-// survey.go. Those that do not lock the mutex expect their caller to hold it.
+// Its methods are spread over health.go, hedge.go, identity.go, names.go, discovery.go,
+// departures.go and survey.go. Those that do not lock the mutex expect their caller to hold it.
 type cluster struct {
 	pool     *pool
 	given    []endpoint
-	discover func() // Reads the list of nodes.
+	discover func() // Reads the list of nodes. Nil if the application has turned that off.
+	seed     maphash.Seed
 	epoch    atomic.Uint64
 	tokens   tokens
 
-	mutex     sync.Mutex
-	changed   chan struct{} // Closed when waiting calls should look again. Nil if none waits.
-	learned   []endpoint
-	names     map[string]*name
-	addresses []*address // Those of the given endpoints come first, in their order.
-	current   *address
-	survey    survey
+	mutex      sync.Mutex
+	changed    chan struct{} // Closed when waiting calls should look again. Nil if none waits.
+	learned    []endpoint
+	names      map[string]*name
+	addresses  []*address // Those of the given endpoints come first, in their order.
+	mayLearn   bool       // It stays true, because the nodes at the given addresses may be removed.
+	current    *address
+	usedSince  instant
+	departures map[string]departure // By nodeKey.
+	survey     survey
 	identity
 	time                      clusterTime
 	wasReached                bool
@@ -42,7 +47,8 @@ type cluster struct {
 type needs struct {
 	since     instant // The start of the call.
 	needsTime bool
-	avoid     [attemptsPerCallMax + 1]*address
+	avoid     [attemptsPerCallMax + 1]*address // Those of its last failure and its open attempts.
+	setbacks  []setback
 }
 
 // route is where and how an attempt is sent.
@@ -67,6 +73,7 @@ type waiting struct {
 
 func newCluster(p *pool, given []endpoint, id string) *cluster {
 	c := &cluster{pool: p, given: given, identity: identity{id: id, isNamed: id != "", isChosen: id != ""}}
+	c.seed = maphash.MakeSeed()
 	c.epoch.Store(1)
 	c.listAddresses()
 	return c
@@ -81,13 +88,35 @@ func (n *needs) avoids(a *address) bool {
 	return false
 }
 
+// avoidsNode is also true for the other addresses of the same nodes.
+func (n *needs) avoidsNode(a *address) bool {
+	for _, avoided := range n.avoid {
+		if avoided != nil && avoided.nodeKey() == a.nodeKey() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasMetNode reports whether the node is avoided by the call, or has failed it at any time.
+func (n *needs) hasMetNode(a *address) bool {
+	for _, s := range n.setbacks {
+		if s.to.nodeKey() == a.nodeKey() {
+			return true
+		}
+	}
+	return n.avoidsNode(a)
+}
+
 // choose returns a route, or else starts the lookups and probes that can lead to one.
 func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if c.current == nil {
 		if c.holdVote(now); c.isChosen && c.current == nil {
-			c.current = c.pickNearest(func(a *address) bool { return a.isFresh(now) })
+			if until := c.chooseCurrent(now); now < until {
+				return route{}, c.wait(noResponse(c.addresses[0]), until)
+			}
 		}
 	}
 	if c.current == nil {
@@ -100,16 +129,16 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 	}
 	c.surveyIfDue(now)
 	to := c.current
-	if n.avoids(to) {
-		if other := c.pick(func(a *address) bool { return a.isFresh(now) && !n.avoids(a) }); other != nil {
-			to = other
-		} else if until := c.probeAlternatives(&n, now); now < until {
+	if n.hasMetNode(to) {
+		other, until := c.chooseAlternative(&n, now)
+		if now < until {
 			return route{}, c.wait(noResponse(to), until)
 		}
+		to = other
 	}
 	way := route{to: to, needsNewConnection: n.avoids(to), acceptsOtherID: to.replacesIDs, clusterID: c.id,
 		isProxy: to.isProxy, epoch: epoch(c.epoch.Load()),
-		hedgeDelay: firstHedgeDelay(to.isProxy, now < to.lossyUntil, to.usual())}
+		hedgeDelay: firstHedgeDelay(to.isProxy || c.hasStalled(to, now), now < to.lossyUntil, to.usual())}
 	if n.needsTime {
 		if c.time.isStale() {
 			return route{}, c.wait(noResponse(to), c.probeIfDue(to, now))
@@ -118,6 +147,44 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 	}
 	c.expectResponse(to)
 	return way, nil
+}
+
+// chooseCurrent takes an avoided node only if no other responds. If it has to wait for that, it
+// returns until when.
+func (c *cluster) chooseCurrent(now instant) (until instant) {
+	isWelcome := func(a *address) bool { return !c.isAvoided(a, now) }
+	chosen := c.pickNearest(func(a *address) bool { return a.isFresh(now) && isWelcome(a) })
+	if chosen == nil {
+		if chosen = c.pickNearest(func(a *address) bool { return a.isFresh(now) }); chosen == nil {
+			return 0
+		}
+		if until = c.probeAlternatives(isWelcome, now); now < until {
+			return until
+		}
+	}
+	c.use(chosen, now)
+	return 0
+}
+
+// chooseAlternative returns the address for a call that the current node has not served, or else
+// until when the call should wait for a better one.
+func (c *cluster) chooseAlternative(n *needs, now instant) (to *address, until instant) {
+	preferences := []func(*address) bool{
+		func(a *address) bool { return !n.hasMetNode(a) && !c.isAvoided(a, now) },
+		func(a *address) bool { return !n.hasMetNode(a) },
+		func(a *address) bool { return !n.avoidsNode(a) && !c.isAvoided(a, now) },
+		func(a *address) bool { return !n.avoidsNode(a) },
+		func(a *address) bool { return !n.avoids(a) },
+	}
+	for _, matches := range preferences {
+		if to = c.pick(func(a *address) bool { return a.isFresh(now) && matches(a) }); to != nil {
+			return to, 0
+		}
+		if until = c.probeAlternatives(matches, now); now < until {
+			return nil, until
+		}
+	}
+	return c.current, 0
 }
 
 // pick returns a random one of the matching addresses, or nil.
@@ -134,10 +201,10 @@ func (c *cluster) pick(matches func(*address) bool) (picked *address) {
 }
 
 // probeAlternatives returns the instant until which their probes are worth waiting for.
-func (c *cluster) probeAlternatives(n *needs, now instant) (until instant) {
-	c.probeSome(now, func(a *address) bool { return !n.avoids(a) && a.probes == 0 && now >= a.probeDueAt })
+func (c *cluster) probeAlternatives(matches func(*address) bool, now instant) (until instant) {
+	c.probeSome(now, func(a *address) bool { return matches(a) && a.probes == 0 && now >= a.probeDueAt })
 	for _, a := range c.addresses {
-		if !n.avoids(a) && a.failure == nil && a.probes > 0 {
+		if matches(a) && a.failure == nil && a.probes > 0 {
 			until = longer(until, a.probedAt+alternativeWait)
 		}
 	}

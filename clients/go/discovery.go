@@ -2,9 +2,11 @@ package multiraft
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
 	"sort"
 	"time"
 )
@@ -15,7 +17,7 @@ const (
 )
 
 func (c *cluster) startDiscovery(now instant) {
-	if now >= c.nextDiscovery {
+	if c.discover != nil && now >= c.nextDiscovery {
 		c.nextDiscovery = now + discoveryTimeout + time.Second // This holds if the discovery fails.
 		c.pool.life.spawn(c.discover)
 	}
@@ -28,6 +30,8 @@ func (c *caller) discover() {
 	var list struct {
 		Nodes []struct {
 			Address string `json:"api_address"`
+			ID      json.Number
+			State   string
 			Self    bool
 		}
 	}
@@ -36,14 +40,21 @@ func (c *caller) discover() {
 	a, err := c.call(ctx, r)
 	if errors.Is(err, ErrForbidden) {
 		// The user lacks the role monitor, and each refusal adds a line to the audit log.
-		c.cluster.learn(began, nil, 24*time.Hour)
+		c.cluster.learn(began, nil, nil, 24*time.Hour)
 	}
 	if err != nil {
 		return
 	}
-	// The responding node comes last, because the client probably knows it under another name.
-	sort.SliceStable(list.Nodes, func(i, j int) bool { return !list.Nodes[i].Self && list.Nodes[j].Self })
+	// In a large cluster, the ranks make each client learn other nodes.
+	sort.Slice(list.Nodes, func(i, j int) bool {
+		x, y := list.Nodes[i], list.Nodes[j]
+		if isLive := x.State == "live"; isLive != (y.State == "live") {
+			return isLive
+		}
+		return c.cluster.rank(x.ID.String()) > c.cluster.rank(y.ID.String())
+	})
 	var endpoints []endpoint
+	var own endpoint
 	for _, node := range list.Nodes {
 		host, port, err := net.SplitHostPort(node.Address)
 		if err != nil {
@@ -53,12 +64,41 @@ func (c *caller) discover() {
 			host = a.to.host
 		}
 		endpoints = append(endpoints, endpoint{host, port})
+		if node.Self {
+			own = endpoint{host, port}
+		}
 	}
-	c.cluster.learn(began, endpoints, refreshInterval)
+	mayLearn := c.cluster.reachesNodes(a.to, own, endpoints)
+	if !mayLearn && own.port == a.to.port {
+		ips, _ := lookUp(ctx, own.host) // After a failure, the next discovery tries again.
+		for _, ip := range ips {
+			mayLearn = mayLearn || c.cluster.reachesNodes(a.to, own, []endpoint{{ip, own.port}})
+		}
+	}
+	if !mayLearn {
+		endpoints = nil
+	}
+	c.cluster.learn(began, endpoints, a.to, refreshInterval)
 }
 
-// learn replaces the learned endpoints, unless the client has left their cluster.
-func (c *cluster) learn(began epoch, endpoints []endpoint, validity time.Duration) {
+// reachesNodes reports whether the given addresses are those of nodes, and not of proxies. The node
+// at source advertises the endpoint own.
+func (c *cluster) reachesNodes(source *address, own endpoint, listed []endpoint) bool {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	isListed := false
+	for _, e := range listed {
+		isListed = isListed || contains(c.given, e) ||
+			c.pick(func(a *address) bool { return a.isGiven && a.socketAddress == e.String() }) != nil
+	}
+	place, _ := netip.ParseAddrPort(source.socketAddress)
+	c.mayLearn = c.mayLearn || learns(isListed, place.Addr().IsLoopback(), own.port == source.port, source.isProxy)
+	return c.mayLearn
+}
+
+// learn replaces the learned endpoints, unless the client has left their cluster. It keeps that of
+// the source, which is in use.
+func (c *cluster) learn(began epoch, endpoints []endpoint, source *address, validity time.Duration) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if c.hasLeft(began) {
@@ -66,6 +106,9 @@ func (c *cluster) learn(began epoch, endpoints []endpoint, validity time.Duratio
 	}
 	now := clock()
 	c.learned, c.nextDiscovery = nil, now+validity
+	if source != nil && contains(endpoints, source.endpoint) {
+		endpoints = append([]endpoint{source.endpoint}, endpoints...)
+	}
 	for _, e := range endpoints {
 		if !contains(c.given, e) && !contains(c.learned, e) && len(c.learned) < learnedEndpointsMax {
 			c.learned = append(c.learned, e)

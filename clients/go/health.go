@@ -113,7 +113,9 @@ func (a *address) noteSender(r *response, now instant) {
 
 func (c *cluster) markUp(a *address) {
 	if a.failure, c.wasReached = nil, true; c.current == nil && !a.isRetired {
-		c.current = a
+		if now := clock(); !c.isAvoided(a, now) {
+			c.use(a, now)
+		}
 		c.wakeCalls()
 	}
 }
@@ -121,7 +123,7 @@ func (c *cluster) markUp(a *address) {
 func (c *cluster) markDown(a *address, failure *Error) {
 	now := clock()
 	if a.failure, a.failedAt = failure, now; c.current == a {
-		c.current = nil
+		c.leave(failure.Code == "no_response", 0, now)
 	}
 	c.pool.closeIdle(a, now)
 	c.resolve(a.host, now-lookupPause)

@@ -68,6 +68,7 @@ func (c *cluster) assess(open []*attempt, s *silence, now instant) (isSecondSusp
 	defer c.mutex.Unlock()
 	to := open[len(open)-1].to
 	s.isProxy, s.losesRequests, s.areAllDown = to.isProxy, now < to.lossyUntil, true
+	s.hasStalled = c.hasStalled(to, now)
 	for _, a := range open {
 		s.areAllDown = s.areAllDown && a.to.failure != nil
 	}
@@ -81,14 +82,36 @@ func (c *cluster) assess(open []*attempt, s *silence, now instant) (isSecondSusp
 	return second.failure != nil || second.failedAt > open[0].startedAt || now < second.lossyUntil
 }
 
-// noteRecovery learns from a call that has needed several attempts. It gets the first one, the
-// oldest one that was still open, and the one that was served.
-func (c *cluster) noteRecovery(first, oldest, served *attempt) {
+// noteRescue moves the client if the current address has failed the call. An attempt from before
+// its choice does not count, or each call that an election has delayed would move the client again.
+func (c *cluster) noteRescue(setbacks []setback, open []*attempt, served *attempt, now instant) {
+	var hasFailed, isSilent bool
+	var waited time.Duration
+	for _, s := range setbacks {
+		if s.to == c.current && s.startedAt >= c.usedSince {
+			hasFailed, waited = true, s.waited
+		}
+	}
+	for _, a := range open {
+		isSilent = isSilent || (a.to == c.current && a.startedAt >= c.usedSince && a.startedAt < served.startedAt)
+	}
+	if !hasFailed && !isSilent {
+		return
+	}
+	if served.to.nodeKey() != c.current.nodeKey() {
+		c.leave(isSilent, waited, now)
+	}
+	c.use(served.to, now)
+}
+
+// noteRecovery learns from a call that has needed several attempts. The one that was served is
+// still among the open ones.
+func (c *cluster) noteRecovery(setbacks []setback, open []*attempt, served *attempt) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	now, to := clock(), served.to
-	if first.to == c.current && to != c.current && to.failure == nil && !to.isRetired {
-		c.current = to
+	now, to, oldest := clock(), served.to, open[0]
+	if c.current != nil && to != c.current && to.failure == nil && !to.isRetired {
+		c.noteRescue(setbacks, open, served, now)
 	}
 	if oldest == served {
 		return

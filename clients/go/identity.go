@@ -132,7 +132,7 @@ func (c *cluster) verifyAll(matches func(*address) bool, now instant) {
 			c.verify(a, now)
 		}
 	}
-	c.current = c.pickNearest(func(a *address) bool { return a.hasVote() && a.report.id == c.id })
+	c.use(c.pickNearest(func(a *address) bool { return a.hasVote() && a.report.id == c.id }), now)
 }
 
 // isReplacedBy reports whether all given endpoints have led to this other cluster for long enough.
@@ -156,6 +156,7 @@ func (c *cluster) isReplacedBy(id string) bool {
 func (c *cluster) follow(id string, now instant) {
 	c.epoch.Add(1)
 	c.id, c.time, c.learned, c.nextDiscovery = id, clusterTime{}, nil, 0
+	c.departures = nil
 	c.listAddresses()
 	c.verifyAll(func(a *address) bool { return a.report.id == id }, now)
 }

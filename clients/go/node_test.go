@@ -35,7 +35,7 @@ func newNode(t testing.TB, handle http.HandlerFunc) *node {
 	n.cluster.Store("ours")
 	n.peer.Store("")
 	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Multiraft-Served-By", "1")
+		w.Header().Set("Multiraft-Served-By", n.address)
 		w.Header().Set("Multiraft-Time", "1000")
 		w.Header().Set("X-Request-Id", r.Header.Get("X-Request-Id"))
 		if n.intercept == nil || !n.intercept(w, r) {
@@ -68,7 +68,7 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request, handle http.Handler
 	case wanted != "" && wanted != cluster && !n.isOld.Load():
 		refuse(w, http.StatusMisdirectedRequest, "wrong_cluster")
 	case path == "/livez" || path == "/v1/nodes":
-		fmt.Fprintf(w, `{"nodes":[{"api_address":%q}]}`, n.peer.Load())
+		fmt.Fprintf(w, `{"nodes":[{"api_address":%q,"self":true},{"api_address":%q}]}`, n.address, n.peer.Load())
 	case path == "/readyz":
 		http.NotFound(w, r) // The tests rely on the client's first choice, so no survey may move it.
 	default:

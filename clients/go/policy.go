@@ -38,6 +38,12 @@ const (
 	equalTime           = 500 * time.Microsecond
 	surveyPauseMin      = time.Second
 	surveyPauseMax      = time.Minute
+	surveysBeforeSpread = 3
+	stallTime           = time.Second
+	avoidAfterFailure   = 2 * time.Second
+	avoidAfterStall     = 30 * time.Second
+	avoidTimeMax        = 10 * time.Minute
+	trialTime           = 30 * time.Second
 )
 
 func kindOf(status int, code string) error {
@@ -171,17 +177,20 @@ type silence struct {
 	timeout, usual, heard, transit              time.Duration
 	hedges, bodyBytes                           int
 	wasSent, isProxy, losesRequests, areAllDown bool
-	isLongWork, isRenewal                       bool
+	hasStalled, isLongWork, isRenewal           bool
 }
 
-// isAtNode reports whether a probe says something about the newest attempt.
-func (s *silence) isAtNode() bool { return s.wasSent && !s.isProxy && !s.losesRequests }
+// isDoubted reports whether the address may answer probes, and still never serve the attempt.
+func (s *silence) isDoubted() bool { return s.isProxy || (s.hasStalled && !s.isLongWork) }
 
-func firstHedgeDelay(isProxy, losesRequests bool, usual time.Duration) time.Duration {
+// isAtNode reports whether a probe says something about the newest attempt.
+func (s *silence) isAtNode() bool { return s.wasSent && !s.isDoubted() && !s.losesRequests }
+
+func firstHedgeDelay(isDoubted, losesRequests bool, usual time.Duration) time.Duration {
 	switch {
 	case losesRequests:
 		return longer(hedgeDelayMin, shorter(proxyHedgeDelay, 3*usual))
-	case isProxy:
+	case isDoubted:
 		return proxyHedgeDelay
 	}
 	return nodeHedgeDelay
@@ -192,7 +201,7 @@ func hedgeAfter(s silence) (after time.Duration, needsToken bool) {
 		return 0, false
 	}
 	third := s.timeout / 3
-	first := firstHedgeDelay(s.isProxy, s.losesRequests, s.usual)
+	first := firstHedgeDelay(s.isDoubted(), s.losesRequests, s.usual)
 	after = longer(doubled(first, s.hedges, third), shorter(3*s.usual, third))
 	after += longer(time.Duration(s.bodyBytes)*time.Second>>20, s.transit)
 	if s.isAtNode() {
@@ -224,6 +233,40 @@ func usualTime(usual, took time.Duration) time.Duration {
 }
 
 func slotTime(usual time.Duration) time.Duration { return longer(slotTimeMin, 3*usual) }
+
+type leaving struct {
+	isSilent, isAvoided     bool
+	waited, lastPause, used time.Duration
+}
+
+type avoidance struct {
+	hasStalled bool
+	pause      time.Duration
+}
+
+func onLeaving(l leaving) avoidance {
+	next := avoidance{pause: avoidAfterFailure}
+	if l.isSilent || l.waited >= stallTime {
+		next = avoidance{hasStalled: true, pause: avoidAfterStall}
+	}
+	if l.used >= shorter(20*l.lastPause, avoidTimeMax) {
+		return next
+	}
+	grown := 2 * l.lastPause
+	if l.isAvoided {
+		grown = l.lastPause
+	}
+	next.pause = shorter(longer(grown, next.pause), avoidTimeMax)
+	return next
+}
+
+func learns(isListed, isLoopback, hasSamePort, isProxy bool) bool {
+	return isListed || (isLoopback && hasSamePort && !isProxy)
+}
+
+func spreads(surveys int, distance, least time.Duration, outranks bool) bool {
+	return outranks && surveys >= surveysBeforeSpread && distance <= least+equalTime
+}
 
 // isClearlyNearer compares a median with a minimum, because jitter only adds time.
 func isClearlyNearer(median, distance time.Duration) bool {

@@ -69,7 +69,7 @@ var deciders = map[string]func(facts) facts{
 			usual: f.time("usual_ms"), heard: f.time("heard_ms"), wasSent: f.flag("was_sent"), isProxy: f.flag("is_proxy"),
 			losesRequests: f.flag("loses_requests"), areAllDown: f.flag("are_all_down"), isLongWork: f.flag("is_long_work"),
 			isRenewal: f.flag("is_renewal"), bodyBytes: f.count("body_bytes"),
-			transit: f.time("transit_ms")})
+			hasStalled: f.flag("has_stalled"), transit: f.time("transit_ms")})
 		return facts{"after_ms": inMillis(after), "needs_token": needsToken}
 	},
 	"room": func(f facts) facts {
@@ -96,6 +96,17 @@ var deciders = map[string]func(facts) facts{
 		return facts{"tokens": count}
 	},
 	"slot": func(f facts) facts { return facts{"trade_after_ms": inMillis(slotTime(f.time("usual_ms")))} },
+	"leaving": func(f facts) facts {
+		next := onLeaving(leaving{isSilent: f.flag("is_silent"), waited: f.time("waited_ms"),
+			lastPause: f.time("last_pause_ms"), isAvoided: f.flag("is_avoided"), used: f.time("used_ms")})
+		return facts{"has_stalled": next.hasStalled, "pause_ms": inMillis(next.pause)}
+	},
+	"learning": func(f facts) facts {
+		return facts{"learns": learns(f.flag("is_listed"), f.flag("is_loopback"), f.flag("has_same_port"), f.flag("is_proxy"))}
+	},
+	"spread": func(f facts) facts {
+		return facts{"moves": spreads(f.count("surveys"), f.time("distance_ms"), f.time("least_ms"), f.flag("outranks"))}
+	},
 	"survey": func(f facts) facts {
 		return facts{"moves": isClearlyNearer(f.time("median_ms"), f.time("distance_ms")),
 			"pause_ms": inMillis(nextSurveyPause(f.time("pause_ms")))}
@@ -105,7 +116,7 @@ var deciders = map[string]func(facts) facts{
 			"probe_open_ms": inMillis(probeLifetime), "probes_per_address": probesPerAddressMax,
 			"addresses_at_once": probedAddressesMax, "fresh_ms": inMillis(freshness), "loss_memory_ms": inMillis(lossMemory),
 			"slots": slotsMax, "spare_slots": spareSlotsMax, "lane_slots": laneSlotsMax,
-			"lane_slot_ms": inMillis(laneSlotTime)}[f.text("name")]}
+			"lane_slot_ms": inMillis(laneSlotTime), "trial_ms": inMillis(trialTime)}[f.text("name")]}
 	},
 }
 

@@ -44,6 +44,10 @@ func WithCertificate(certFile, keyFile string) Option {
 // cluster that most endpoints report, and follows when that cluster is replaced at all of them.
 func WithCluster(id string) Option { return func(s *settings) { s.cluster = strings.Trim(id, blanks) } }
 
+// WithDiscovery(false) lets the client use only its endpoints. By default it also uses the other
+// nodes of the cluster, unless its endpoints are proxies.
+func WithDiscovery(isOn bool) Option { return func(s *settings) { s.lacksDiscovery = !isOn } }
+
 // WithTimeout limits each call, including its retries. The default is 30 seconds. A context with
 // an earlier deadline ends the call sooner.
 func WithTimeout(timeout time.Duration) Option {
@@ -55,7 +59,7 @@ type settings struct {
 	token, tokenFile, caFile, certFile, keyFile string
 	cluster                                     string
 	timeout                                     time.Duration
-	hasTimeout                                  bool
+	hasTimeout, lacksDiscovery                  bool
 	group                                       uint64 // 0 for the sharded keyspace.
 }
 

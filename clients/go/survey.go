@@ -14,12 +14,18 @@ const (
 	unknownTime    = time.Duration(math.MaxInt64 / 2)
 )
 
-// survey schedules the measurements that move the client to an address that is clearly nearer.
+// survey schedules the measurements that move the client to a nearer or preferred node.
 // Their failures mark no address as down.
 type survey struct {
 	isRunning bool
 	pause     time.Duration // 0 until the client has chosen an address.
 	dueAt     instant
+	count     int // Of those that have ended.
+}
+
+// hasten lets the client return soon after the pause for which it avoids a node.
+func (s *survey) hasten(pause time.Duration, now instant) {
+	s.pause, s.dueAt = shorter(s.pause, pause), shorter(s.dueAt, now+pause)
 }
 
 func (a *address) noteRoundTrip(took time.Duration) {
@@ -36,15 +42,27 @@ func (a *address) distance() time.Duration {
 	return least
 }
 
-// pickNearest returns a random one of the matching addresses that are equally near, or nil.
-func (c *cluster) pickNearest(matches func(*address) bool) *address {
+func (c *cluster) leastDistance(matches func(*address) bool) time.Duration {
 	least := unknownTime
 	for _, a := range c.addresses {
 		if matches(a) {
 			least = shorter(least, a.distance())
 		}
 	}
-	return c.pick(func(a *address) bool { return matches(a) && a.distance() <= least+equalTime })
+	return least
+}
+
+// pickNearest returns the highest in rank of the matching addresses that are equally near, or nil.
+func (c *cluster) pickNearest(matches func(*address) bool) *address {
+	farthest := c.leastDistance(matches) + equalTime
+	isNear := func(a *address) bool { return matches(a) && a.distance() <= farthest }
+	var highest uint64
+	for _, a := range c.addresses {
+		if rank := c.rank(a.nodeKey()); isNear(a) && rank > highest {
+			highest = rank
+		}
+	}
+	return c.pick(func(a *address) bool { return isNear(a) && c.rank(a.nodeKey()) == highest })
 }
 
 // surveyIfDue needs a current address.
@@ -56,10 +74,9 @@ func (c *cluster) surveyIfDue(now instant) {
 	if s.isRunning || now < s.dueAt {
 		return
 	}
-	hasProxy := c.pick(func(a *address) bool { return a.isGiven && a.isProxy }) != nil
 	chosen := map[*address]bool{c.current: true}
 	for len(chosen) < probedAddressesMax {
-		a := c.pick(func(a *address) bool { return !chosen[a] && (a.isGiven || !hasProxy) })
+		a := c.pick(func(a *address) bool { return !chosen[a] })
 		if a == nil {
 			break
 		}
@@ -130,11 +147,31 @@ func (c *cluster) concludeSurvey(medians map[*address]time.Duration) {
 	s, now := &c.survey, clock()
 	s.isRunning, s.pause = false, nextSurveyPause(s.pause)
 	s.dueAt = now + s.pause
-	nearer := c.pickNearest(func(a *address) bool {
-		median, isMeasured := medians[a]
-		return isMeasured && a.failure == nil && c.current != nil && isClearlyNearer(median, c.current.distance())
-	})
-	if nearer != nil {
-		c.current = nearer
+	if better := c.betterAddress(medians, now); better != nil {
+		if c.current.distance() == unknownTime { // It is not ready.
+			c.leave(false, 0, now)
+		}
+		c.use(better, now)
 	}
+	s.count++
+}
+
+// betterAddress returns nil if the client should stay.
+func (c *cluster) betterAddress(medians map[*address]time.Duration, now instant) *address {
+	current := c.current
+	if current == nil {
+		return nil
+	}
+	isUsable := func(a *address) bool {
+		median, isMeasured := medians[a]
+		return isMeasured && median != unknownTime && a.failure == nil && !c.isAvoided(a, now)
+	}
+	isNearer := func(a *address) bool { return isUsable(a) && isClearlyNearer(medians[a], current.distance()) }
+	if nearer := c.pickNearest(isNearer); nearer != nil {
+		return nearer
+	}
+	least, rank := shorter(current.distance(), c.leastDistance(isUsable)), c.rank(current.nodeKey())
+	return c.pickNearest(func(a *address) bool {
+		return isUsable(a) && spreads(c.survey.count, a.distance(), least, c.rank(a.nodeKey()) > rank)
+	})
 }

@@ -33,6 +33,7 @@ Result<Access> prepare_access(env::Environment& env, const Options& options) {
     return refuse("a cluster id is the number that `multiraftctl cluster status` shows");
   }
   access.cluster = std::make_shared<ClusterPin>(id, access.endpoints);
+  access.nodes = std::make_shared<NodeMemory>();
   access.starts_at_random = options.starts_at_random;
   const auto any_has = [&options](std::string_view scheme) {
     return std::any_of(options.endpoints.begin(), options.endpoints.end(),

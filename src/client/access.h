@@ -8,6 +8,7 @@
 #include "client/cluster_pin.h"
 #include "client/credential_files.h"
 #include "client/host_names.h"
+#include "client/node_memory.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
@@ -18,7 +19,7 @@ struct Credentials {
   std::string token;  ///< For `Authorization: Bearer`, unless a file has one. Empty: none.
 };
 
-/// Its copies share their credentials, their cluster and their names.
+/// Its copies share their credentials, their cluster, their names and what they know of nodes.
 struct Access {
   std::vector<env::Address> endpoints;
   Credentials credentials{};
@@ -29,6 +30,8 @@ struct Access {
   std::shared_ptr<HostNames> names{};
   /// Asks a node for its release before the first write, even if the write needs no cluster time.
   bool checks_release = false;
+  std::shared_ptr<NodeMemory>
+      nodes{};  ///< Null: each client remembers only what it has met itself.
 
   /// The addresses of the endpoints, as far as they have been looked up.
   size_t address_count() const;

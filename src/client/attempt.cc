@@ -16,7 +16,8 @@ constexpr const char* kClusterField = "Multiraft-Cluster";
 constexpr const char* kTimeoutField = "Multiraft-Timeout";
 constexpr const char* kAuthorizationField = "Authorization";
 
-Access with_cluster_pin(Access access) {
+Access with_shared_state(Access access) {
+  if (!access.nodes) access.nodes = std::make_shared<NodeMemory>();
   if (!access.cluster) access.cluster = std::make_shared<ClusterPin>("", access.endpoints);
   return access;
 }
@@ -34,7 +35,7 @@ AttemptContext::AttemptContext(env::Environment& environment, env::Executor& thr
                                Times limits)
     : env(environment),
       executor(thread),
-      access(with_cluster_pin(std::move(way))),
+      access(with_shared_state(std::move(way))),
       times(limits),
       id_prefix_(std::to_string(environment.random_u64()) + "-") {}
 

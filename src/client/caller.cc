@@ -83,10 +83,6 @@ Caller::Caller(env::Environment& env, env::Executor& executor, Access access, Ti
     : context_(env, executor, std::move(access), times),
       hedge_timer_(context_, [this](bool is_down) { return hedge(is_down); }) {
   MR_ASSERT(!endpoints_.empty());
-  const std::shared_ptr<HostNames>& names = context_.access.names;
-  for (const env::Address& endpoint : endpoints_) {
-    first_ordinals_.push_back(names ? names->first_ordinal(endpoint) : 0);
-  }
 }
 
 Caller::~Caller() { cancel_timer(); }
@@ -137,9 +133,7 @@ void Caller::call(Request request, BodySink sink, Done done) {
 void Caller::choose_random_endpoint() {
   if (!wants_random_endpoint_ || context_.access.cluster->id().empty()) return;
   wants_random_endpoint_ = false;
-  const uint64_t random = context_.env.random_u64();
-  const size_t endpoint = random % endpoints_.size();
-  preferred_ = {endpoint, random / endpoints_.size() % addresses_at(endpoint)};
+  preferred_ = order_.at_random(context_.env.random_u64());
 }
 
 void Caller::begin(Request request, BodySink sink, Done done) {
@@ -161,6 +155,7 @@ void Caller::begin(Request request, BodySink sink, Done done) {
   endpoints_given_up_ = 0;
   hedges_ = 0;
   pauses_ = 0;
+  preferred_ = order_.begin_call(preferred_);
   begin_round();
 }
 
@@ -174,6 +169,7 @@ int64_t Caller::time_to_retry() const {
 void Caller::begin_round() {
   redirects_ = 0;
   asked_in_round_ = 0;
+  order_.begin_round();
   is_worth_another_round_ = false;
   has_met_suspect_ = false;
   failures_.clear();
@@ -184,17 +180,8 @@ void Caller::begin_round() {
 void Caller::ask_endpoint() {
   redirected_ = false;
   request_.target = target_;
-  ask(preferred_destination());
-}
-
-Destination Caller::preferred_destination() const {
-  const env::Address& endpoint = endpoints_[preferred_.endpoint];
-  if (!context_.access.names || !is_host_name(endpoint.host)) return {endpoint};
-  return {endpoint, first_ordinals_[preferred_.endpoint] + preferred_.step};
-}
-
-size_t Caller::addresses_at(size_t endpoint) const {
-  return context_.access.names ? context_.access.names->count(endpoints_[endpoint]) : 1;
+  order_.note_attempt(preferred_);
+  ask(order_.destination_at(preferred_));
 }
 
 /// The time stays the same from the first attempt that may have been applied. Until then it is
@@ -229,7 +216,7 @@ void Caller::ask(const Destination& to) {
       redirected_ || asked_in_round_ + 1 < address_count() || is_safe_at_any_time();
   if (is_repeatable_ && has_other_way) {
     hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes,
-                        is_long_work(request_)});
+                        is_long_work(request_), !redirected_ && order_.has_stalled(preferred_)});
   }
 }
 
@@ -238,6 +225,9 @@ bool Caller::deliver(const Attempt* attempt, const Response& head, std::string_v
   if (!std::exchange(is_streaming_, true)) {
     cancel_timer();
     hedge_timer_.stop();
+    for (const OpenAttempt& open : open_) {
+      if (open.attempt.get() == attempt) note_service(open, head);
+    }
     std::erase_if(open_, [&](const OpenAttempt& open) { return open.attempt.get() != attempt; });
     current_ = attempt;
     if (request_.on_stream) request_.on_stream(head);
@@ -279,6 +269,7 @@ void Caller::on_attempt_ended(const Attempt* attempt, Result<Response> result) {
   MR_ASSERT(found != open_.end());
   OpenAttempt ended = std::move(*found);
   open_.erase(found);
+  if (!is_streaming_) note_visit(ended, result);
   if (result) {
     cluster_time_.learn(*result);
     last_response_ns_ = context_.env.clock().now() - attempt->started_at();
@@ -296,6 +287,25 @@ void Caller::on_attempt_ended(const Attempt* attempt, Result<Response> result) {
   }
   if (!result) return on_failure(*attempt, result.status());
   on_response(*attempt, std::move(*result));
+}
+
+void Caller::note_visit(const OpenAttempt& ended, const Result<Response>& result) {
+  if (result && react_to(*ended.attempt, *result).action == policy::Action::kEnd) {
+    return note_service(ended, *result);
+  }
+  // Neither a redirect nor its target says anything about the health of the endpoint.
+  if (ended.is_redirected || (result && result->status / 100 == 3)) return;
+  order_.note_failure(ended.position, result ? &*result : nullptr,
+                      context_.env.clock().now() - ended.attempt->started_at());
+}
+
+void Caller::note_service(const OpenAttempt& winner, const Response& response) {
+  const env::MonotonicTime began = winner.attempt->started_at();
+  std::vector<Position> silent;
+  for (const OpenAttempt& open : open_) {
+    if (!open.is_redirected && open.attempt->started_at() < began) silent.push_back(open.position);
+  }
+  order_.note_service(winner.position, winner.is_redirected ? nullptr : &response, began, silent);
 }
 
 void Caller::note_overtaken(const Attempt& winner) {
@@ -462,12 +472,7 @@ void Caller::end_round(Status failure) {
 }
 
 void Caller::prefer_next() {
-  if (const Destination left = preferred_destination(); left.ordinal) {
-    context_.access.names->set_first_ordinal(left.address, *left.ordinal + 1);
-  }
-  if (++preferred_.step >= addresses_at(preferred_.endpoint)) {
-    preferred_ = {(preferred_.endpoint + 1) % endpoints_.size()};
-  }
+  preferred_ = order_.next_after(preferred_);
   ++endpoints_given_up_;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/access.h"
+#include "client/address_order.h"
 #include "client/attempt.h"
 #include "client/cluster_time.h"
 #include "client/hedge_timer.h"
@@ -37,12 +38,6 @@ class Caller {
   static constexpr uint32_t kRedirectsMax = 5;
   static constexpr size_t kHeavyBodyBytes = 64 * 1024;
 
-  /// One address of one endpoint.
-  struct Position {
-    size_t endpoint = 0;
-    size_t step = 0;  ///< Counts the addresses of its name, from that of first_ordinals_.
-  };
-
   /// An attempt that has not ended, and the state of the round when it began.
   struct OpenAttempt {
     std::unique_ptr<Attempt> attempt;
@@ -58,8 +53,6 @@ class Caller {
   int64_t time_to_retry() const;
   void begin_round();
   void ask_endpoint();
-  Destination preferred_destination() const;
-  size_t addresses_at(size_t endpoint) const;
   size_t address_count() const { return context_.access.address_count(); }
   void ask(const Destination& to);
   bool deliver(const Attempt* attempt, const Response& head, std::string_view bytes);
@@ -68,6 +61,8 @@ class Caller {
   bool hedge(bool is_down);
   void cancel_timer();
   void on_attempt_ended(const Attempt* attempt, Result<Response> result);
+  void note_visit(const OpenAttempt& ended, const Result<Response>& result);
+  void note_service(const OpenAttempt& winner, const Response& response);
   void note_overtaken(const Attempt& winner);
   void on_slow_result(OpenAttempt& slow, Result<Response> result);
   void on_failure(const Attempt& attempt, const Status& status);
@@ -88,7 +83,7 @@ class Caller {
 
   AttemptContext context_;
   const std::vector<env::Address>& endpoints_ = context_.access.endpoints;
-  std::vector<size_t> first_ordinals_;  ///< For each endpoint; as in HostNames.
+  AddressOrder order_{context_.access, context_.env.clock()};
   Position preferred_;  ///< The address that answered last, or the one after a failure.
   bool wants_random_endpoint_ =
       context_.access.starts_at_random && context_.access.may_have_alternatives();

@@ -343,10 +343,11 @@ TEST_F(CallerTest, NodeWithoutTheGroup_NextEndpointIsAsked) {
 TEST_F(CallerTest, EndpointsThatHang_ArePassedOver) {
   ScriptedServer& hung = serve("a", {ScriptedServer::kSilence});
   serve("b", {answer(200, "x")});
-  connect_to({"a", "a", "b"});
+  ScriptedServer& other = serve("c", {ScriptedServer::kSilence});
+  connect_to({"a", "c", "b"});
   EXPECT_EQ(call(get())->body, "x");
   EXPECT_EQ(call(put())->body, "x");
-  EXPECT_EQ(hung.requests.size(), 2u);
+  EXPECT_EQ(hung.requests.size() + other.requests.size(), 2u);
 
   connect_to({"a", "b"});
   EXPECT_EQ(call(put()).status().code(), StatusCode::kUnknownOutcome);

@@ -49,6 +49,7 @@ policy::Silence HedgeTimer::silence() {
           .is_connected = subject_.attempt->is_connected(),
           .is_proxy = address.is_proxy(),
           .loses_requests = address.loses_requests(context_.env.clock().now()),
+          .has_stalled = subject_.has_stalled,
           .is_down = health_ == Health::kDown,
           .is_heavy = subject_.is_heavy,
           .is_long_work = subject_.is_long};

@@ -20,6 +20,7 @@ class HedgeTimer {
     uint32_t earlier_hedges = 0;  ///< Of the same call. Each one doubles a short delay.
     bool is_heavy = false;        ///< A second copy is costly, as of an upload or a backup.
     bool is_long = false;         ///< A healthy node may need any time for it.
+    bool has_stalled = false;     ///< As in NodeMemory.
   };
 
   /// The argument of `on_due` is true if the address is down. If `on_due` returns false, the timer

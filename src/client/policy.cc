@@ -14,6 +14,10 @@ constexpr int64_t kPauseMaxNs = env::kSecond;
 constexpr int64_t kRetryAfterSecondsMax = 3'600;
 constexpr int64_t kProxyHedgeNs = 500 * env::kMillisecond;
 constexpr int64_t kHedgeMinNs = 10 * env::kMillisecond;
+constexpr int64_t kStallNs = env::kSecond;
+constexpr int64_t kAvoidAfterFailureNs = 2 * env::kSecond;
+constexpr int64_t kAvoidAfterStallNs = 30 * env::kSecond;
+constexpr int64_t kAvoidMaxNs = 600 * env::kSecond;
 
 /// A group stores these responses under the idempotency key.
 bool holds_for_all_attempts(const Refusal& refusal, bool was_not_applied) {
@@ -103,6 +107,16 @@ bool shows_loss(int64_t took_ns, int64_t silent_ns, bool is_same_address) {
 
 int64_t usual_time_ns(int64_t usual_ns, int64_t took_ns) {
   return usual_ns == 0 ? took_ns : usual_ns + (took_ns - usual_ns) / 8;
+}
+
+Avoidance on_leaving(const Leaving& leaving) {
+  const bool has_stalled = leaving.is_silent || leaving.waited_ns >= kStallNs;
+  const int64_t first_ns = has_stalled ? kAvoidAfterStallNs : kAvoidAfterFailureNs;
+  if (leaving.used_ns >= std::min(20 * leaving.last_pause_ns, kAvoidMaxNs)) {
+    return {has_stalled, first_ns};
+  }
+  const int64_t grown_ns = leaving.last_pause_ns * (leaving.is_avoided ? 1 : 2);
+  return {has_stalled, std::clamp(grown_ns, first_ns, kAvoidMaxNs)};
 }
 
 }  // namespace multiraft::client::policy

@@ -13,6 +13,7 @@ namespace multiraft::client::policy {
 inline constexpr int64_t kProbeAfterNs = 500 * env::kMillisecond;
 inline constexpr int64_t kDownAfterNs = 1'500 * env::kMillisecond;
 inline constexpr int64_t kLossMemoryNs = 30 * env::kSecond;
+inline constexpr int64_t kTrialNs = 30 * env::kSecond;
 
 /// A response, and the state of its call.
 struct Refusal {
@@ -60,13 +61,16 @@ struct Silence {
   bool is_connected = true;
   bool is_proxy = false;
   bool loses_requests = false;
+  bool has_stalled = false;  ///< As in NodeMemory.
   bool is_down = false;
   bool is_ready = false;  ///< The node keeps responding to /readyz.
   bool is_heavy = false;  ///< A second copy is costly, as of an upload or a backup.
   bool is_long_work = false;
 
   /// Only then does a probe say something about the attempt. Connecting has a limit of its own.
-  bool is_at_node() const { return is_connected && !is_proxy && !loses_requests; }
+  bool is_at_node() const {
+    return is_connected && !is_proxy && !loses_requests && (!has_stalled || is_long_work);
+  }
 };
 
 /// After how much silence the call sends another attempt.
@@ -77,5 +81,21 @@ bool has_room(size_t open_attempts);
 bool shows_loss(int64_t took_ns, int64_t silent_ns, bool is_same_address);
 /// The moving average after a served attempt. It is 0 before the first one.
 int64_t usual_time_ns(int64_t usual_ns, int64_t took_ns);
+
+/// What a node has done to the call for which the client leaves it, and what it did before.
+struct Leaving {
+  bool is_silent = false;
+  int64_t waited_ns = 0;      ///< For the failure of the attempt.
+  int64_t last_pause_ns = 0;  ///< 0 if the node was never left.
+  bool is_avoided = false;    ///< That pause has not ended.
+  int64_t used_ns = 0;        ///< Since the client has returned to the node.
+};
+
+struct Avoidance {
+  bool has_stalled = false;
+  int64_t pause_ns = 0;
+};
+
+Avoidance on_leaving(const Leaving& leaving);
 
 }  // namespace multiraft::client::policy

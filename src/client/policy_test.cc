@@ -41,6 +41,7 @@ class PolicyTest : public CallerFixture {
     if (decision == "refusal") return refusal(facts);
     if (decision == "failure") return failure(facts);
     if (decision == "hedge") return hedge(facts);
+    if (decision == "leaving") return leaving(facts);
     if (decision == "send") {
       const int64_t left_ns = facts.ns("left_ms");
       return field("may_send",
@@ -66,6 +67,7 @@ class PolicyTest : public CallerFixture {
     if (decision != "limit") return nullptr;
     const std::map<std::string_view, int64_t> limits = {{"probe_after_ms", policy::kProbeAfterNs},
                                                         {"down_after_ms", policy::kDownAfterNs},
+                                                        {"trial_ms", policy::kTrialNs},
                                                         {"loss_memory_ms", policy::kLossMemoryNs}};
     return time("value", limits.at(facts.text("name")));
   }
@@ -111,10 +113,22 @@ class PolicyTest : public CallerFixture {
                                         .is_connected = facts.flag("was_sent"),
                                         .is_proxy = facts.flag("is_proxy"),
                                         .loses_requests = facts.flag("loses_requests"),
+                                        .has_stalled = facts.flag("has_stalled"),
                                         .is_down = facts.flag("are_all_down"),
                                         .is_ready = facts.number("heard_ms") > 0,
                                         .is_heavy = facts.number("body_bytes") > 65'536,
                                         .is_long_work = facts.flag("is_long_work")}));
+  }
+
+  static json::object leaving(const PolicyFacts& facts) {
+    const policy::Avoidance avoidance =
+        policy::on_leaving({.is_silent = facts.flag("is_silent"),
+                            .waited_ns = facts.ns("waited_ms"),
+                            .last_pause_ns = facts.ns("last_pause_ms"),
+                            .is_avoided = facts.flag("is_avoided"),
+                            .used_ns = facts.ns("used_ms")});
+    return {{"has_stalled", avoidance.has_stalled},
+            {"pause_ms", avoidance.pause_ns / env::kMillisecond}};
   }
 
   /// An attempt reports its doubt in its status, so these cases need a whole call. The second

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-pytest.register_assert_rewrite("harness", "driver", "proxied_cluster")
+pytest.register_assert_rewrite("harness", "driver", "proxied_cluster", "zones")
 
 from driver import Driver, at_once, languages  # noqa: E402
 from fault_proxy import FaultProxy, Plan  # noqa: E402
@@ -78,7 +78,7 @@ def new_proxy(drivers):
     proxies = []
 
     def make(node, host="127.0.0.1", port=None, **plan):
-        plan = Plan(**{"hides_nodes": True, **plan})
+        plan = Plan(**{"hides_nodes": not plan.get("is_advertised"), **plan})
         proxies.append(FaultProxy(port or PORTS.take(), node.api_port, plan, host))
         return proxies[-1]
 
@@ -86,6 +86,13 @@ def new_proxy(drivers):
     at_once(Driver.close_clients, drivers)
     for proxy in proxies:
         proxy.close()
+
+
+@pytest.fixture
+def zones(cluster, new_proxy):
+    """Makes a proxy for each behaviour, in front of the nodes in turn."""
+    return lambda *behaviours: [
+        new_proxy(cluster.nodes[1 + i % 3], choose=choose) for i, choose in enumerate(behaviours)]
 
 
 @pytest.fixture

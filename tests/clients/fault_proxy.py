@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import bundles
 from harness import eventually
@@ -72,6 +72,22 @@ class Message:
             head = head[:-2] + f"{name}: {value}\r\n\r\n".encode()
         return dataclasses.replace(self, head=head)
 
+    def with_nodes(self, edit: Callable[[dict[str, Any]], None]) -> "Message":
+        """Returns an edited copy if this is the response of /v1/nodes."""
+        if b'"api_address"' not in self.body:
+            return self
+        edit(document := json.loads(self.body))
+        body = json.dumps(document).encode()
+        return dataclasses.replace(self, body=body).with_header("Content-Length", str(len(body)))
+
+    def with_own_address(self, address: str) -> "Message":
+        """Lets the responding node advertise this address."""
+
+        def edit(document: dict[str, Any]) -> None:
+            next(node for node in document["nodes"] if node["self"])["api_address"] = address
+
+        return self.with_nodes(edit)
+
     def is_for(self, routes: str) -> bool:
         """The route "txn" does not include those below it."""
         pattern = rf"\w+ /v1/(groups/\d+/)?({routes})\b(?!/refresh|/release)"
@@ -122,6 +138,8 @@ class Plan:
     edit_response: Callable[[Message], Message] = lambda response: response
     # Clients cannot learn other addresses, as if their user lacked the role monitor.
     hides_nodes: bool = False
+    # The node lists the proxy as its own address, so clients take the proxy for the node.
+    is_advertised: bool = False
     # Each request of a bundle is chosen, recorded and forwarded as if it had come alone.
     splits_bundles: bool = True
     requests: list[Message] = dataclasses.field(default_factory=list)
@@ -206,6 +224,8 @@ class FaultProxy:
                     continue
                 node.sendall(request.head + request.body)
                 response = plan.edit_response(read_message(responses))
+                if plan.is_advertised and request.is_for("nodes"):
+                    response = response.with_own_address(self.address)
                 if fault is Fault.REPLAY:
                     response = plan.last_key_response
                 elif request.is_for("kv|txn|bundle"):

@@ -27,7 +27,7 @@ def test_Clients_WithTheSameEndpoints_SpreadOverTheNodes(driver, cluster):
 @pytest.mark.smoke
 def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, new_proxy, prefix):
     def check(driver):
-        entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
+        entrance = new_proxy(cluster.nodes[1], is_advertised=True)
         db = open_and_discover(driver, entrance, prefix)
         entrance.plan = Plan(choose=lambda request: Fault.SILENCE)
         db.count_to(db.own(prefix), 20)
@@ -39,7 +39,7 @@ def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, new
 # redis/redis-py#2472
 @pytest.mark.smoke
 def test_GivenEndpoint_IsUsedAgain_WhenTheLearnedOnesAreGone(driver, cluster, new_proxy, prefix):
-    entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
+    entrance = new_proxy(cluster.nodes[1], is_advertised=True)
     db = open_and_discover(driver, entrance, prefix)
     entrance.plan.choose = lambda request: Fault.DROP_REQUEST
     assert db.add(prefix, by="1") == "1"

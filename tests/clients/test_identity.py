@@ -131,7 +131,7 @@ def test_NamedCluster_IsTheOnlyOneThatIsUsed(drivers, cluster, stranger, new_pro
 def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, stranger, new_proxy,
                                                       prefix):
     def check(driver):
-        entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
+        entrance = new_proxy(cluster.nodes[1], is_advertised=True)
         db = driver.open([entrance.address])
         entrance.wait_for_discovery(lambda: db.get(prefix))
         entrance.plan.script(Fault.DROP_RESPONSE, Fault.DROP_REQUEST, Fault.DROP_REQUEST)

@@ -8,59 +8,12 @@ import pytest
 from driver import at_once
 from fault_proxy import Fault, Plan, problem
 from harness import eventually
+from zones import (
+    SURVEY_REQUESTS, far, gone, near, open_at, survey_requests, used_by, uses_until,
+    wait_until_used,
+)
 
 UNAVAILABLE = problem(503, "unavailable")
-SURVEY_REQUESTS = 5
-
-
-def near(request):
-    return None
-
-
-def far(request):
-    return Fault.DELAY
-
-
-def gone(request):
-    return Fault.DROP_REQUEST
-
-
-@pytest.fixture
-def zones(cluster, new_proxy):
-    """Makes a proxy for each behaviour."""
-    return lambda *behaviours: [
-        new_proxy(cluster.nodes[1 + i % 3], choose=choose) for i, choose in enumerate(behaviours)]
-
-
-def open_at(driver, proxies):
-    return driver.open([proxy.address for proxy in proxies])
-
-
-def used_by(db, proxies):
-    """Makes a call, and returns the indexes of the proxies that it has gone to."""
-    before = [len(proxy.plan.key_requests()) for proxy in proxies]
-    db.get(b"absent")
-    return [i for i, proxy in enumerate(proxies) if len(proxy.plan.key_requests()) > before[i]]
-
-
-def wait_until_used(db, proxies, index):
-    eventually(lambda: used_by(db, proxies) == [index], f"{db.language} uses the proxy {index}")
-
-
-def survey_requests(proxy):
-    return [request for request in proxy.plan.requests if request.head.startswith(b"GET /readyz ")]
-
-
-def uses_until(db, proxies, is_done):
-    """Repeats a call, and returns the indexes of all proxies that it has gone to, in order."""
-    uses = []
-
-    def call():
-        uses.extend(used_by(db, proxies))
-        return is_done()
-
-    eventually(call, f"{db.language} measures the distances")
-    return uses
 
 
 # redis/go-redis#3974
@@ -111,22 +64,56 @@ def test_NearNode_WhoseConnectionsStartSlowly_IsFound(drivers, zones):
     at_once(check, drivers)
 
 
-def test_NearNode_ThatIsLearned_IsUsed_UnlessAProxyWasGiven(drivers, cluster, new_proxy):
-    def enter(driver, via):
-        entrance = new_proxy(cluster.nodes[1], choose=far, hides_nodes=False)
-        entrance.plan.edit_response = lambda response: response.with_header("Via", via)
-        return entrance, driver.open([entrance.address])
+def wait_until_left(db, entrance):
+    eventually(lambda: not used_by(db, [entrance]), f"{db.language} moves to a learned node")
 
+
+def test_NearNode_ThatIsLearned_IsUsed(drivers, cluster, new_proxy):
     def check(driver):
-        proxy, behind_proxy = enter(driver, "1.1 balancer")
-        node, direct = enter(driver, None)
+        entrance = new_proxy(cluster.nodes[1], choose=far, is_advertised=True)
+        wait_until_left(driver.open([entrance.address]), entrance)
 
-        def has_moved():
-            assert used_by(behind_proxy, [proxy])
-            return not used_by(direct, [node])
+    at_once(check, drivers)
 
-        eventually(has_moved, f"{driver.language} moves to a learned node")
-        assert used_by(behind_proxy, [proxy]) and not survey_requests(proxy)
+
+@pytest.mark.parametrize("host, via", [("127.0.0.2", None), ("localhost", "1.1 sidecar")])
+def test_Node_UnderAnotherNameThanItAdvertises_IsNoProxy(drivers, cluster, new_proxy, host, via):
+    def check(driver):
+        entrance = new_proxy(cluster.nodes[1], choose=far, hides_nodes=False)
+        new_proxy(cluster.nodes[1], "127.0.0.2", entrance.port, choose=far)
+        entrance.plan.edit_response = lambda response: (
+            response.with_header("Via", via).with_own_address(f"{host}:{entrance.port}"))
+        wait_until_left(driver.open([entrance.address]), entrance)
+
+    at_once(check, drivers)
+
+
+def assert_stays_at(entrance, driver, cluster, new_proxy, **options):
+    """The client stays while another one moves, and even when its endpoint fails."""
+    node = new_proxy(cluster.nodes[1], choose=far, is_advertised=True)
+    control = driver.open([node.address])
+    db = driver.open([entrance.address], timeout=5, **options)
+    uses_until(db, [entrance], lambda: not used_by(control, [node]))
+    assert used_by(db, [entrance]) and not survey_requests(entrance), driver.language
+    entrance.plan.choose = gone
+    assert db.failure("get", b"absent").kind == "Unavailable"
+
+
+@pytest.mark.parametrize("via", [None, "1.1 balancer"], ids=["tcp", "http"])
+def test_Proxy_IsNeverBypassed(drivers, cluster, new_proxy, via):
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1], choose=far, hides_nodes=False)
+        proxy.plan.edit_response = lambda response: response.with_header("Via", via)
+        assert_stays_at(proxy, driver, cluster, new_proxy)
+
+    at_once(check, drivers)
+
+
+def test_Client_WithoutDiscovery_UsesOnlyItsEndpoints(drivers, cluster, new_proxy):
+    def check(driver):
+        node = new_proxy(cluster.nodes[1], choose=far, is_advertised=True)
+        assert_stays_at(node, driver, cluster, new_proxy, discovery=False)
+        assert not any(request.is_for("nodes") for request in node.plan.requests), driver.language
 
     at_once(check, drivers)
 

@@ -205,18 +205,17 @@ def test_Lock_OfAHolderWithoutNameServers_IsLostBeforeItExpires(drivers, node, n
 
 # redis/node-redis#2269
 def test_Ipv6Addresses_Work_Given_Resolved_AndLearned(drivers, node, records, new_proxy, prefix):
+    def add_node(document):
+        other = {"id": 2, "self": False, "api_address": proxy.address}
+        document["nodes"].append(document["nodes"][0] | other)
+
     def advertise(response):
-        if b'"api_address"' in response.body:
-            document = json.loads(response.body)
-            document["nodes"][0]["api_address"] = proxy.address
-            response.body = json.dumps(document).encode()
-            response = response.with_header("Content-Length", str(len(response.body)))
-        return response
+        return response.with_nodes(add_node)
 
     def check(driver):
         assert driver.open([proxy.address]).get(prefix) is None
         assert driver.open([f"both.test:{proxy.port}"]).get(prefix) is None
-        entrance = new_proxy(node, hides_nodes=False, edit_response=advertise)
+        entrance = new_proxy(node, is_advertised=True, edit_response=advertise)
         db = driver.open([entrance.address])
         entrance.wait_for_discovery(lambda: db.get(prefix))
         entrance.plan.choose = lambda request: Fault.DROP_REQUEST
@@ -224,7 +223,7 @@ def test_Ipv6Addresses_Work_Given_Resolved_AndLearned(drivers, node, records, ne
 
     if not pathlib.Path("/proc/net/if_inet6").exists():
         pytest.skip("the kernel has no IPv6")
-    proxy = new_proxy(node, "::1", hides_nodes=False, edit_response=advertise)
+    proxy = new_proxy(node, "::1", is_advertised=True, edit_response=advertise)
     records["both.test"] = ["127.0.0.1", "::1"]
     at_once(check, drivers)
 

@@ -265,7 +265,7 @@ def test_LongWork_LeavesANode_ThatFreezesAfterItsFirstProbes(drivers, cluster, n
             return None if is_alive else Fault.SILENCE
 
         probes = itertools.count()
-        proxy = new_proxy(cluster.nodes[1], hides_nodes=False)
+        proxy = new_proxy(cluster.nodes[1], is_advertised=True)
         db = driver.open([proxy.address])
         proxy.wait_for_discovery(lambda: db.get(prefix))
         proxy.plan.requests.clear()

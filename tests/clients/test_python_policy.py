@@ -47,6 +47,9 @@ DECIDERS = {
     "usual_time": lambda **facts: {"usual": policy.usual_time(**facts)},
     "tokens": tokens,
     "slot": lambda usual: {"trade_after": policy.slot_time(usual)},
+    "leaving": lambda **facts: policy.on_leaving(**facts)._asdict(),
+    "learning": lambda **facts: {"learns": policy.learns(**facts)},
+    "spread": lambda **facts: {"moves": policy.spreads(**facts)},
     "survey": lambda median, distance, pause: {
         "moves": policy.is_clearly_nearer(median, distance),
         "pause": policy.next_survey_pause(pause),

@@ -34,6 +34,11 @@ export class Address {
     return this.endpoint.name;
   }
 
+  /** The same for all addresses of a node. A proxy counts as a node of its own. */
+  get nodeKey(): string {
+    return (!this.isProxy && this.#node) || `${this.name} at ${this.ip}`;
+  }
+
   get distanceMs(): number {
     return Math.min(...this.roundTripsMs);
   }

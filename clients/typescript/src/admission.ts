@@ -3,6 +3,7 @@ import { Budget } from "./budget";
 import { LANE_SLOT_MS, LANE_SLOTS, SLOT_MS, SLOTS, slotTimeMs, SPARE_SLOTS } from "./policy";
 import type { Reply } from "./request";
 import { type Claim, Slots } from "./slots";
+import { setTimeout } from "./timers";
 import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
 
 interface Lane {

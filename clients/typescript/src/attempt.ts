@@ -13,6 +13,7 @@ import {
   causeOf, interpret, isFromNode, networkProblem, notANode, wrongCluster, wrongResponse,
 } from "./problems";
 import type { Reply, Request } from "./request";
+import { performance } from "./timers";
 
 /** A larger request would crowd a bundle, or exceed the limit for its headers. */
 const BUNDLED_BYTES_MAX = 12 << 10;

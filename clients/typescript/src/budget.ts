@@ -1,4 +1,5 @@
 import { MS_PER_TOKEN, TOKENS_MAX, TOKENS_PER_REWARD } from "./policy";
+import { clearTimeout, performance, queueMicrotask, setTimeout } from "./timers";
 
 /** The tokens that hedges cost, so that they cannot multiply the load on a slow node. */
 export class Budget {

@@ -7,6 +7,7 @@ import { formatHead, malformed, type ResponseHead, type ResponseHeaders } from "
 import type { Cause } from "./policy";
 import type { Connection } from "./pool";
 import { causeOf, isFromNode, networkProblem, notANode, wrongResponse } from "./problems";
+import { performance, setImmediate, setTimeout } from "./timers";
 
 const BUNDLE_TYPE = "application/vnd.multiraft.bundle";
 const REQUESTS_MAX = 64;

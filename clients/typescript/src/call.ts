@@ -1,15 +1,15 @@
-import type { Address } from "./address";
 import { type Admission, Ticket } from "./admission";
 import { Attempt, makeRoom, type Route } from "./attempt";
-import { type Cluster, SEARCH_MS } from "./cluster";
+import { type Cluster, SEARCH_MS, type Visit } from "./cluster";
 import { OutcomeUnknown, type Problem, Unavailable, unavailable } from "./errors";
 import * as policy from "./policy";
 import { noResponse } from "./problems";
 import type { Limits, Reply, Request } from "./request";
+import { clearTimeout, performance } from "./timers";
 import { UPLOAD_BYTES_MIN } from "./uploads";
 import { afterIo } from "./waiting";
 
-const TRIED_ADDRESSES_MAX = 8;
+const VISITS_MAX = 8;
 /** Whether a hedge is due depends on what other calls learn, so it is decided again this often. */
 const REVIEW_MS = 500;
 
@@ -38,8 +38,8 @@ export class Call {
   readonly #bodyBytes: number;
   /** The oldest attempt is the first. */
   readonly #open: Attempt[] = [];
-  /** The addresses that have failed or been silent. The latest is the last. */
-  #tried: Address[] = [];
+  /** One for each address that has failed or been silent. The latest is the last. */
+  #visits: Visit[] = [];
   #era: number;
   /** The end of the pause after a failure. */
   #pausedUntil = -Infinity;
@@ -190,6 +190,7 @@ export class Call {
       wasSent: mayHaveArrived,
       isProxy: address.isProxy,
       losesRequests: address.losesRequests(now),
+      hasStalled: this.#cluster.hasStalled(address, now),
       areAllDown: this.#open.every((attempt) => attempt.address.problem),
       isLongWork: !!this.request.isLongWork,
       isRenewal: !!this.limits.isRenewal,
@@ -206,7 +207,7 @@ export class Call {
   #route(now: number): Route | undefined {
     const cluster = this.#cluster;
     if (this.request.isWrite && !this.#mayBeApplied && cluster.clock.isStale(now)) return undefined;
-    const route = cluster.route(this.#tried, now);
+    const route = cluster.route(this.#visits, now);
     if (!route?.needsNewConnection || !this.#lastFailure) return route;
     if (!this.#lastFailure.needsNewConnection) return { address: route.address };
     this.#lastFailure.attempt.connection?.closeIfIdle();
@@ -214,13 +215,14 @@ export class Call {
   }
 
   #routeHedge(now: number): Route | undefined {
-    this.#noteTried(this.#open.at(-1)!.address);
-    return this.#cluster.route(this.#tried, now);
+    this.#noteVisit(this.#open.at(-1)!, true, now);
+    return this.#cluster.route(this.#visits, now);
   }
 
-  #noteTried(address: Address) {
-    const others = this.#tried.filter((tried) => tried !== address);
-    this.#tried = [...others, address].slice(-TRIED_ADDRESSES_MAX);
+  #noteVisit({ address, startedAt }: Attempt, isSilent: boolean, now: number) {
+    const others = this.#visits.filter((visit) => visit.address !== address);
+    const latest = { address, startedAt, isSilent, waitedMs: now - startedAt };
+    this.#visits = [...others, latest].slice(-VISITS_MAX);
   }
 
   #send(route: Route, now: number) {
@@ -322,7 +324,7 @@ export class Call {
   #noteWinner({ address, startedAt }: Attempt, now: number) {
     const tookMs = now - startedAt;
     if (!this.#isUpload) address.usualMs = policy.usualTimeMs(address.usualMs, tookMs);
-    this.#cluster.noteRescue(address, this.#tried);
+    this.#cluster.noteRescue(address, this.#visits, now);
     const [oldest] = this.#open;
     if (!oldest || oldest.startedAt > startedAt) return;
     const lesson = policy.onOvertaking({
@@ -340,7 +342,7 @@ export class Call {
     const isExplained = this.#reason && namesCause(this.#reason);
     if (!this.#hasGivenUp && (reply.status || !isExplained)) this.#reason = problem;
     this.#lastFailure = { attempt, needsNewConnection: reaction.needsNewConnection };
-    this.#noteTried(reply.address);
+    this.#noteVisit(attempt, false, reply.endedAt);
     // An open attempt still has its connection, so it keeps the slot.
     if (this.#open.length === 0) {
       if (reaction.needsLane) this.#ticket?.enterLane(reply, reply.endedAt - attempt.startedAt);

@@ -6,6 +6,7 @@ import { InvalidRequest, OutcomeUnknown, type Problem, toError, unavailable } fr
 import { tooOldIfUnknown } from "./problems";
 import type { Limits, Reply, Request } from "./request";
 import type { Settings } from "./settings";
+import { performance } from "./timers";
 import { onAbort } from "./waiting";
 
 export const CLOSED = { kind: InvalidRequest, code: "closed", detail: "the client is closed" };

@@ -1,4 +1,5 @@
 import type { Reply } from "./request";
+import { performance, wallClock } from "./timers";
 
 const AGE_MS_MAX = 60_000;
 const JUMP_MS_MAX = 1000;
@@ -16,7 +17,7 @@ export class Clock {
 
   /** The monotonic clock stops during a suspend, which shows as a jump of the wall clock. */
   isStale(now: number): boolean {
-    const jumpMs = Math.abs(Date.now() - now - this.#wallOffsetMs);
+    const jumpMs = Math.abs(wallClock.now() - now - this.#wallOffsetMs);
     return now - this.#checkedAt > AGE_MS_MAX || jumpMs > JUMP_MS_MAX;
   }
 
@@ -26,6 +27,6 @@ export class Clock {
     if (time > 0) this.#offsetMs = time - reply.endedAt;
     else if (!isProbe) return;
     this.#checkedAt = reply.endedAt;
-    this.#wallOffsetMs = Date.now() - performance.now();
+    this.#wallOffsetMs = wallClock.now() - performance.now();
   }
 }

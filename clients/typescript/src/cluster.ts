@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { Address } from "./address";
 import { type Route, Sender } from "./attempt";
 import { Clock } from "./clock";
+import { Departures, type Setback } from "./departures";
 import { Directory, REFRESH_MS } from "./directory";
 import { type Problem, Unavailable, unavailable } from "./errors";
 import { Identity } from "./identity";
@@ -11,6 +12,7 @@ import { noResponse, wrongCluster } from "./problems";
 import type { Reply } from "./request";
 import type { Settings } from "./settings";
 import { nearest, Survey, type SurveyOwner } from "./survey";
+import { clearTimeout, performance, queueMicrotask, setTimeout } from "./timers";
 import { afterIo } from "./waiting";
 
 /** A call that waits for an address repeats `search` at this interval. */
@@ -18,6 +20,8 @@ export const SEARCH_MS = 100;
 /** How long the choice of the cluster, and of the address, waits after the first response. */
 const VOTE_MS = 250;
 const CHOICE_MS = 20;
+/** How long a call waits for the probe of a better node than those that are known to be up. */
+const ALTERNATIVE_MS = 250;
 /** An address whose stream has died is down if nothing else was heard within this time. */
 const DEAD_STREAM_MS = 3000;
 /** While calls have trouble, the other addresses are probed at these intervals. */
@@ -46,12 +50,19 @@ function pickRandom(addresses: Address[]): Address | undefined {
   return preferred[Math.floor(Math.random() * preferred.length)];
 }
 
+/** The last attempt of a call that has failed or been silent at an address. */
+export interface Visit extends Setback {
+  address: Address;
+  startedAt: number;
+}
+
 /** Keeps the health of the addresses across calls, and chooses the address for each attempt. */
 export class Cluster implements ProbeOwner, SurveyOwner {
   readonly identity: Identity;
   readonly sender: Sender;
   clock = new Clock();
   current?: Address;
+  readonly departures = new Departures();
   readonly #sockets = new Set<Socket>();
   readonly #directory: Directory;
   readonly #probes = new Map<Address, Probe>();
@@ -60,16 +71,19 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   /** The successful probes that wait for the choice of the cluster. Undefined after that choice. */
   #ballots?: Map<Address, Reply>;
   #searchedAt = -Infinity;
+  #usedSince = -Infinity;
   #timer?: NodeJS.Timeout;
   #idleTimer?: NodeJS.Timeout;
   #isUpdatePending = false;
   #wasReached = false;
   #isClosed = false;
 
-  constructor({ endpoints, credentials, clusterId }: Settings, private readonly calls: Calls) {
+  constructor(settings: Settings, private readonly calls: Calls) {
+    const { endpoints, credentials, clusterId, discovery } = settings;
     this.identity = new Identity(clusterId);
     this.sender = new Sender(credentials, this.identity);
-    this.#directory = new Directory(endpoints, this.sender, this.#sockets, this.#changed);
+    this.#directory =
+      new Directory(endpoints, discovery, this.sender, this.#sockets, this.#changed);
     if (!this.identity.isNamed) this.#ballots = new Map();
   }
 
@@ -83,24 +97,47 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** Returns where an attempt should go, if an address is up. It avoids the addresses `tried`. */
-  route(tried: readonly Address[], now: number): Route | undefined {
+  /** Returns where an attempt should go, unless it has to wait. The latest visit is the last. */
+  route(visits: readonly Visit[], now: number): Route | undefined {
     const { current } = this;
     if (!current) return undefined;
     this.#directory.refresh(current, now);
     if (!this.#isClosed) this.#survey.startIfDue(current, now);
-    if (!tried.includes(current)) return { address: current };
-    const last = tried.at(-1);
+    const isNew = ({ nodeKey }: Address) => !visits.some((v) => v.address.nodeKey === nodeKey);
+    if (isNew(current)) return { address: current };
+    const last = visits.at(-1)!.address;
     const others = this.#directory.addresses.filter((a) => a !== last && isFresh(a, now));
-    const address = pickRandom(others.filter((a) => !tried.includes(a))) ?? pickRandom(others);
+    const isWelcome = (address: Address) => !this.departures.isAvoided(address, now);
+    const isBest = (address: Address) => isNew(address) && isWelcome(address);
+    const best = pickRandom(others.filter(isBest));
+    if (best) return { address: best };
+    if (others.length > 0 && now < this.#awaitedUntil(isBest)) return undefined;
+    const elsewhere = others.filter(({ nodeKey }) => nodeKey !== last.nodeKey);
+    const address = pickRandom(elsewhere.filter(isNew)) ??
+      pickRandom(elsewhere.filter(isWelcome)) ?? pickRandom(elsewhere) ?? pickRandom(others);
     return address ? { address } : { address: current, needsNewConnection: true };
   }
 
+  rank({ nodeKey }: Address): number {
+    return this.#directory.rank(nodeKey);
+  }
+
+  moveTo(addresses: Address[], now: number) {
+    const isNotReady = this.current?.distanceMs === Infinity;
+    if (isNotReady) this.#avoid(this.current!, { isSilent: false, waitedMs: 0 }, now);
+    const [favourite] = nearest(addresses).sort((a, b) => this.rank(b) - this.rank(a));
+    this.#use(favourite!, now);
+  }
+
+  /** An early hedge helps only if there is another node. */
+  hasStalled(address: Address, now: number): boolean {
+    return this.departures.hasStalled(address, now) &&
+      this.#directory.addresses.some(({ isUp, nodeKey }) => isUp && nodeKey !== address.nodeKey);
+  }
+
   destinations(): Address[] {
-    const { addresses, given, endpoints } = this.#directory;
-    const usable = addresses.some((a) => isGiven(a) && a.isProxy) ? given : endpoints;
-    for (const endpoint of usable) endpoint.refresh(REFRESH_MS, this.#changed);
-    return usable.flatMap((endpoint) => endpoint.addresses);
+    for (const endpoint of this.#directory.endpoints) endpoint.refresh(REFRESH_MS, this.#changed);
+    return this.#directory.addresses;
   }
 
   /** Starts the lookups and probes that a call needs if it lacks an address or the time. */
@@ -155,10 +192,16 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     if (problem?.kind === Unavailable) this.#probeSpares(endedAt);
   }
 
-  /** `address` has served a call that the addresses `tried` have not served. */
-  noteRescue(address: Address, tried: readonly Address[]) {
-    if (!this.current || !tried.includes(this.current)) return;
-    if (address.endpoint.addresses.includes(address)) this.current = address;
+  /**
+   * `address` has served a call after these visits. One from before the choice of the current
+   * address does not count, or each call that an election has delayed would move the client again.
+   */
+  noteRescue(address: Address, visits: readonly Visit[], now: number) {
+    if (address === this.current || !address.endpoint.addresses.includes(address)) return;
+    const visit = visits.find((v) => v.address === this.current && v.startedAt >= this.#usedSince);
+    if (!visit) return;
+    if (visit.address.nodeKey !== address.nodeKey) this.#avoid(visit.address, visit, now);
+    this.#use(address, now);
   }
 
   /** A request has been unanswered since `time`. Its call may have ended meanwhile. */
@@ -236,6 +279,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
         return this.#setDown(address, wrongCluster(address, found, expected));
       }
       this.#directory.forgetLearned();
+      this.departures.keepOnly([]);
       this.clock = new Clock();
     }
     if (found) identity.admit(found, reply.endedAt);
@@ -256,8 +300,29 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     address.problem = problem;
     address.failedAt = performance.now();
     address.failures++;
-    if (address === this.current) this.#leave();
+    if (address === this.current) {
+      const setback = { isSilent: problem.code === "no_response", waitedMs: 0 };
+      this.#avoid(address, setback, address.failedAt);
+      this.#leave();
+    }
     this.#changed();
+  }
+
+  #use(address: Address, now: number) {
+    this.current = address;
+    this.#usedSince = now;
+    this.departures.noteReturn(address, now);
+  }
+
+  #avoid(address: Address, setback: Setback, now: number) {
+    this.departures.keepOnly(this.#directory.addresses);
+    this.#survey.hasten(this.departures.add(address, setback, now), now);
+  }
+
+  /** Until when the open probes of the matching addresses are worth waiting for. */
+  #awaitedUntil(matches: (address: Address) => boolean): number {
+    const awaited = [...this.#probes.keys()].filter((a) => !a.problem && matches(a));
+    return Math.max(...awaited.map(({ probedAt }) => probedAt + ALTERNATIVE_MS));
   }
 
   /** The search starts now, because the calls may be too short to wait for it. */
@@ -316,11 +381,15 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     if (this.current) return;
     this.#probeAll(now, ({ probedAt }) => probedAt === -Infinity);
     if (this.#ballots && !this.#chooseCluster(this.#ballots, now)) return;
-    const candidates = this.#directory.addresses.filter((address) => isFresh(address, now));
-    if (candidates.length === 0) return;
+    const isWelcome = (address: Address) => !this.departures.isAvoided(address, now);
+    const fresh = this.#directory.addresses.filter((address) => isFresh(address, now));
+    if (fresh.length === 0) return;
+    const hasWelcome = fresh.some(isWelcome);
+    if (!hasWelcome && this.#waitUntil(this.#awaitedUntil(isWelcome), now)) return;
+    const candidates = hasWelcome ? fresh.filter(isWelcome) : fresh;
     const dueAt = Math.min(...candidates.map(({ heardAt }) => heardAt)) + CHOICE_MS;
     if (this.#countAwaitedProbes() > 0 && this.#waitUntil(dueAt, now)) return;
-    this.current = pickRandom(nearest(candidates));
+    this.moveTo(candidates, now);
   }
 
   /** Returns false if the choice has to wait for more responses. */

@@ -4,6 +4,7 @@ import { Cover, Footprint, type Selector } from "./footprint";
 import { refresh, Refreshed, Reservation } from "./refresh";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
+import { performance } from "./timers";
 
 const RESERVE_FROM_CONFLICT = 2;
 const RESERVE_ALL_FROM_CONFLICT = 16;

@@ -6,6 +6,7 @@ import { checkToken, parseTokenFile } from "./environment";
 import { invalid, type Problem, Unauthenticated } from "./errors";
 import { shortHash } from "./retry_text";
 import type { ClientOptions } from "./settings";
+import { performance } from "./timers";
 
 const FILE_BYTES_MAX = 1 << 20;
 const CHECK_MS = 1000;

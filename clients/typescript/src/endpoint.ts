@@ -4,13 +4,14 @@ import { Address } from "./address";
 import { type Problem, unavailable } from "./errors";
 import { Pool } from "./pool";
 import type { HostAndPort } from "./settings";
+import { performance } from "./timers";
 
 const ADDRESSES_MAX = 16;
 
 /** All clients share these lookups, because each one occupies one of the few threads of libuv. */
 const lookups = new Map<string, Promise<string[] | Error>>();
 
-function lookUp(host: string): Promise<string[] | Error> {
+export function lookUp(host: string): Promise<string[] | Error> {
   const result = lookups.get(host) ?? new Promise<string[] | Error>((resolve) => {
     lookup(host, { all: true }, (error, found) => resolve(error ?? found.map((f) => f.address)));
   }).finally(() => lookups.delete(host));

@@ -87,6 +87,7 @@ export function withEnvironment(options: ClientOptions): ClientOptions {
     ...(namesUser ? options : userOfEnvironment(directory)),
     ca: options.ca ?? variable("CACERT") ?? (directory && join(directory, "ca.crt")),
     cluster: options.cluster ?? variable("CLUSTER_ID"),
+    discovery: options.discovery,
     timeout: options.timeout ?? timeoutOfEnvironment(),
   };
 }

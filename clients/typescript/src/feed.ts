@@ -13,6 +13,7 @@ import type { Limits } from "./request";
 import type { Routes } from "./routes";
 import { Snapshot } from "./snapshot";
 import { type Batches, ChangeStream, persist, replacedError } from "./stream";
+import { performance } from "./timers";
 import { onAbort, sleep } from "./waiting";
 import { StatusReporter } from "./watch";
 

@@ -1,5 +1,6 @@
 import type { Caller } from "./caller";
 import { invalid, InvalidRequest, toError } from "./errors";
+import { performance } from "./timers";
 import { onAbort, sleep } from "./waiting";
 
 /** Hands the events of a watch or a feed to the application. */

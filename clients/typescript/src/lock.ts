@@ -9,6 +9,7 @@ import type { Operand } from "./operations";
 import type { Limits } from "./request";
 import { LINEARIZABLE, type Routes } from "./routes";
 import { type Moment, moment, msSince, Tenure } from "./tenure";
+import { performance } from "./timers";
 import { onAbort, sleep } from "./waiting";
 import { Watch } from "./watch";
 

@@ -22,7 +22,13 @@ export const OPEN_ATTEMPTS_MAX = 6;
 export const SLOT_MS = 500;
 export const EQUAL_MS = 0.5;
 export const SURVEY_PAUSE_MS_MIN = 1000;
+export const TRIAL_MS = 30_000;
 const SURVEY_PAUSE_MS_MAX = 60_000;
+const SURVEYS_BEFORE_SPREADING = 3;
+const STALL_MS = 1000;
+const AVOID_AFTER_FAILURE_MS = 2000;
+const AVOID_AFTER_STALL_MS = 30_000;
+const AVOID_MS_MAX = 600_000;
 const RETRY_MS_MIN = 100;
 const RETRY_AFTER_SECONDS_MAX = 3600;
 const NODE_HEDGE_MS = 2000;
@@ -128,6 +134,7 @@ export interface Silence {
   wasSent: boolean;
   isProxy: boolean;
   losesRequests: boolean;
+  hasStalled: boolean;
   areAllDown: boolean;
   isLongWork: boolean;
   isRenewal: boolean;
@@ -142,14 +149,15 @@ export interface Hedge {
 
 export function hedge(silence: Silence): Hedge {
   if (silence.areAllDown) return { afterMs: 0, needsToken: false };
-  const { isProxy, losesRequests } = silence;
+  const { losesRequests } = silence;
+  const isDoubted = silence.isProxy || (silence.hasStalled && !silence.isLongWork);
   const thirdMs = silence.timeoutMs / 3;
   const overdueMs = 3 * silence.usualMs;
-  let firstMs = isProxy ? PROXY_HEDGE_MS : NODE_HEDGE_MS;
+  let firstMs = isDoubted ? PROXY_HEDGE_MS : NODE_HEDGE_MS;
   if (losesRequests) firstMs = Math.min(Math.max(overdueMs, HEDGE_MS_MIN), PROXY_HEDGE_MS);
   let afterMs = Math.min(Math.max(firstMs * 2 ** silence.hedges, overdueMs), thirdMs);
   afterMs += Math.max(1000 * silence.bodyBytes / (1 << 20), silence.transitMs);
-  if (silence.wasSent && !isProxy && !losesRequests) {
+  if (silence.wasSent && !isDoubted && !losesRequests) {
     const trustedMs = silence.heardMs + Math.min(NODE_HEDGE_MS, thirdMs);
     const longestMs = silence.isLongWork ? Infinity : Math.min(LIVE_NODE_HEDGE_MS, thirdMs);
     afterMs = Math.max(afterMs, Math.min(trustedMs, longestMs));
@@ -192,6 +200,50 @@ export function usualTimeMs(usualMs: number, tookMs: number): number {
 
 export function slotTimeMs(usualMs: number): number {
   return Math.max(SLOT_MS, 3 * usualMs);
+}
+
+export interface Leaving {
+  isSilent: boolean;
+  waitedMs: number;
+  lastPauseMs: number;
+  isAvoided: boolean;
+  usedMs: number;
+}
+
+export interface Avoidance {
+  hasStalled: boolean;
+  pauseMs: number;
+}
+
+export function onLeaving(leaving: Leaving): Avoidance {
+  const { lastPauseMs } = leaving;
+  const hasStalled = leaving.isSilent || leaving.waitedMs >= STALL_MS;
+  const firstMs = hasStalled ? AVOID_AFTER_STALL_MS : AVOID_AFTER_FAILURE_MS;
+  const isForgiven = leaving.usedMs >= Math.min(20 * lastPauseMs, AVOID_MS_MAX);
+  const grownMs = isForgiven ? 0 : lastPauseMs * (leaving.isAvoided ? 1 : 2);
+  return { hasStalled, pauseMs: Math.min(Math.max(grownMs, firstMs), AVOID_MS_MAX) };
+}
+
+export interface Learning {
+  isListed: boolean;
+  isLoopback: boolean;
+  hasSamePort: boolean;
+  isProxy: boolean;
+}
+
+export function learns({ isListed, isLoopback, hasSamePort, isProxy }: Learning): boolean {
+  return isListed || (isLoopback && hasSamePort && !isProxy);
+}
+
+export interface Spread {
+  surveys: number;
+  distanceMs: number;
+  leastMs: number;
+  outranks: boolean;
+}
+
+export function spreads({ surveys, distanceMs, leastMs, outranks }: Spread): boolean {
+  return outranks && surveys >= SURVEYS_BEFORE_SPREADING && distanceMs <= leastMs + EQUAL_MS;
 }
 
 /** Jitter only adds time, so it hardly ever makes a median less than another one's minimum. */

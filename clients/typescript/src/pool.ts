@@ -2,6 +2,7 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { Bundler } from "./bundle";
 import type { HostAndPort } from "./settings";
+import { performance } from "./timers";
 
 const IDLE_CONNECTIONS_MAX = 256;
 /** A node closes a connection after 75 seconds without a request. */

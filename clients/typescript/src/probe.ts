@@ -3,6 +3,7 @@ import { Attempt, makeRoom, type Sender } from "./attempt";
 import { DOWN_AFTER_MS, PROBE_OPEN_MS, PROBES_PER_ADDRESS } from "./policy";
 import { noResponse, TOO_OLD } from "./problems";
 import type { Reply, Request } from "./request";
+import { clearInterval, performance, setInterval } from "./timers";
 
 const LIVEZ: Request =
   { method: "GET", path: "/livez", headers: {}, isAnonymous: true, isProbe: true };

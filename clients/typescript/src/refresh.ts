@@ -6,6 +6,7 @@ import { type Selector, toFields, Use } from "./footprint";
 import { Item, type JsonItem, toItem } from "./item";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
+import { performance } from "./timers";
 
 const RELEASE_MS = 250;
 

@@ -9,6 +9,7 @@ import {
 } from "./operations";
 import type { Limits, Reply, Request, Stamp } from "./request";
 import { formatRetry, isPlain, type TxnCall, type Write } from "./retry_text";
+import { performance, wallClock } from "./timers";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
 export const LINEARIZABLE = "&consistency=linearizable";
@@ -46,7 +47,7 @@ export class Routes {
   }
 
   get clusterTimeMs(): number {
-    return this.caller.cluster.clock.timeAt(performance.now()) ?? Date.now();
+    return this.caller.cluster.clock.timeAt(performance.now()) ?? wallClock.now();
   }
 
   /** Each parameter of `query` begins with "&". */

@@ -22,6 +22,8 @@ export interface ClientOptions {
   timeout?: number;
   /** The id of the only cluster that the client may use. */
   cluster?: string;
+  /** With `false`, the client uses only its endpoints, and not the other nodes of the cluster. */
+  discovery?: boolean;
 }
 
 export interface HostAndPort {
@@ -34,6 +36,7 @@ export interface Settings {
   credentials: Credentials;
   timeoutMs: number;
   clusterId?: string;
+  discovery: boolean;
   group?: bigint;
 }
 
@@ -41,7 +44,8 @@ export function resolveSettings(
   given: string | readonly string[] | undefined,
   options: ClientOptions,
 ): Settings {
-  checkOptions(options, "token", "tokenFile", "ca", "cert", "key", "timeout", "cluster");
+  checkOptions(
+    options, "token", "tokenFile", "ca", "cert", "key", "timeout", "cluster", "discovery");
   if (given === undefined) {
     const settings = resolveSettings(endpointsOfEnvironment(), withEnvironment(options));
     return { ...settings, group: groupOfEnvironment() };
@@ -55,7 +59,7 @@ export function resolveSettings(
     // The text is left out, because a URL may contain a secret.
     throw invalid(`endpoint ${i + 1} must be HOST:PORT, or an http(s) URL without a path`);
   });
-  const { tokenFile, ca, cert, key, timeout = 30, cluster: clusterId } = options;
+  const { tokenFile, ca, cert, key, timeout = 30, cluster: clusterId, discovery = true } = options;
   const token = trim(options.token?.toString() ?? "");
   if (!(timeout > 0 && timeout <= 86_400)) {
     throw invalid("timeout must be more than 0 and at most 86400 seconds");
@@ -63,13 +67,14 @@ export function resolveSettings(
   if (clusterId !== undefined && !(typeof clusterId === "string" && /^[\w-]+$/.test(clusterId))) {
     throw invalid("cluster must be a string with the id that /v1/cluster returns");
   }
+  if (typeof discovery !== "boolean") throw invalid("discovery must be true or false");
   const usesTls = Boolean(token || tokenFile || ca || cert || key) ||
     texts.some((text) => text.startsWith("https://"));
   if (usesTls && texts.some((text) => text.startsWith("http://"))) {
     throw invalid("http:// cannot be combined with a token, a certificate or https://");
   }
   const credentials = new Credentials({ ...options, token }, usesTls);
-  return { endpoints, credentials, timeoutMs: timeout * 1000, clusterId };
+  return { endpoints, credentials, timeoutMs: timeout * 1000, clusterId, discovery };
 }
 
 export function parseEndpoint(text: string): HostAndPort | undefined {

@@ -1,3 +1,5 @@
+import { queueMicrotask } from "./timers";
+
 /** A semaphore that serves its claims in order. A claim above the capacity gets it alone. */
 export class Slots {
   readonly #waiting = new Set<Claim>();

@@ -9,6 +9,7 @@ import type { Item } from "./item";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
 import { checkScan, countKeys, Pages, type ScanOptions, spanOf, toSpan } from "./scan";
+import { performance } from "./timers";
 import { sleep } from "./waiting";
 
 const RELEASE_MS = 5000;

@@ -4,6 +4,7 @@ import { EventParser } from "./events";
 import type { AnyFeedEvent } from "./item";
 import type { Limits, Reply } from "./request";
 import type { Routes } from "./routes";
+import { clearTimeout, performance } from "./timers";
 import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
 /** A node sends an event at least every 10 seconds. */

@@ -1,9 +1,11 @@
 import { type Address, SURVEY_REQUESTS } from "./address";
 import { Attempt, type Sender } from "./attempt";
+import type { Departures } from "./departures";
 import {
-  ADDRESSES_AT_ONCE, EQUAL_MS, isClearlyNearer, nextSurveyPauseMs, SURVEY_PAUSE_MS_MIN,
+  ADDRESSES_AT_ONCE, EQUAL_MS, isClearlyNearer, nextSurveyPauseMs, spreads, SURVEY_PAUSE_MS_MIN,
 } from "./policy";
 import type { Reply, Request } from "./request";
+import { clearTimeout, performance, queueMicrotask, setTimeout } from "./timers";
 
 const READYZ: Request =
   { method: "GET", path: "/readyz", headers: {}, isAnonymous: true, isProbe: true };
@@ -11,15 +13,21 @@ const SURVEY_MS_MAX = 2000;
 
 const isUsable = (address: Address) => address.isUp && address.endpoint.addresses.includes(address);
 
+const leastMsOf = (addresses: Address[]) => Math.min(...addresses.map((a) => a.distanceMs));
+
 /** Returns those of the addresses that are equally near. */
 export function nearest(addresses: Address[]): Address[] {
-  const leastMs = Math.min(...addresses.map(({ distanceMs }) => distanceMs));
+  const leastMs = leastMsOf(addresses);
   return addresses.filter(({ distanceMs }) => distanceMs <= leastMs + EQUAL_MS);
 }
 
 export interface SurveyOwner {
   readonly sender: Sender;
-  current?: Address;
+  readonly current?: Address;
+  readonly departures: Departures;
+  rank(address: Address): number;
+  /** Moves the client to the nearest of these addresses. */
+  moveTo(addresses: Address[], now: number): void;
   /** The addresses to which the client may move. */
   destinations(): Address[];
   /** Takes note of a successful probe. */
@@ -27,7 +35,7 @@ export interface SurveyOwner {
 }
 
 /**
- * Measures the distances of the addresses, and moves the client to one that is clearly nearer. Its
+ * Measures the distances of the addresses, and moves the client to a nearer or preferred node. Its
  * failures mark no address as down.
  */
 export class Survey {
@@ -37,6 +45,7 @@ export class Survey {
   #timer?: NodeJS.Timeout;
   #dueAt?: number;
   #pauseMs = SURVEY_PAUSE_MS_MIN;
+  #count = 0;
 
   constructor(private readonly owner: SurveyOwner) {}
 
@@ -51,6 +60,12 @@ export class Survey {
     while (others.length > 0 && this.#open.size < ADDRESSES_AT_ONCE) {
       this.#measure(others.splice(Math.floor(Math.random() * others.length), 1)[0]!, []);
     }
+  }
+
+  /** Lets the client return soon after the pause for which it avoids a node. */
+  hasten(pauseMs: number, now: number) {
+    this.#pauseMs = Math.min(this.#pauseMs, pauseMs);
+    this.#dueAt &&= Math.min(this.#dueAt, now + pauseMs);
   }
 
   /** Node.js cannot exit while a socket is connecting. */
@@ -101,11 +116,24 @@ export class Survey {
     clearTimeout(this.#timer);
     this.#pauseMs = nextSurveyPauseMs(this.#pauseMs);
     this.#dueAt = now + this.#pauseMs;
-    const currentMs = owner.current?.distanceMs ?? 0;
-    const nearer = nearest([...this.#mediansMs].flatMap(([address, medianMs]) =>
-      isUsable(address) && isClearlyNearer(medianMs, currentMs) ? [address] : []));
+    const better = owner.current ? this.#betterThan(owner.current, now) : [];
     this.#mediansMs.clear();
-    if (nearer.length === 0) return;
-    owner.current = nearer[Math.floor(Math.random() * nearer.length)];
+    this.#count++;
+    if (better.length > 0) owner.moveTo(better, now);
+  }
+
+  #betterThan(current: Address, now: number): Address[] {
+    const { owner } = this;
+    const usable = [...this.#mediansMs.keys()]
+      .filter((address) => isUsable(address) && !owner.departures.isAvoided(address, now));
+    const nearer =
+      usable.filter((a) => isClearlyNearer(this.#mediansMs.get(a)!, current.distanceMs));
+    if (nearer.length > 0) return nearer;
+    return usable.filter((address) => spreads({
+      surveys: this.#count,
+      distanceMs: address.distanceMs,
+      leastMs: leastMsOf([current, ...usable]),
+      outranks: owner.rank(address) > owner.rank(current),
+    }));
   }
 }

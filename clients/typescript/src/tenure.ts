@@ -1,4 +1,5 @@
 import { LockLost } from "./errors";
+import { clearTimeout, performance, setTimeout, wallClock } from "./timers";
 
 /** Timers stop while the machine is suspended, so the wall clock is read at this interval. */
 const CHECK_MS = 1000;
@@ -9,10 +10,10 @@ export interface Moment {
   wall: number;
 }
 
-export const moment = (): Moment => ({ monotonic: performance.now(), wall: Date.now() });
+export const moment = (): Moment => ({ monotonic: performance.now(), wall: wallClock.now() });
 
 export const msSince = ({ monotonic, wall }: Moment) =>
-  Math.max(performance.now() - monotonic, Date.now() - wall);
+  Math.max(performance.now() - monotonic, wallClock.now() - wall);
 
 /** The time for which a lock is held. It ends by the clock, and depends on no I/O. */
 export class Tenure {

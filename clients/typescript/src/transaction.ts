@@ -17,6 +17,7 @@ import type { Refreshed } from "./refresh";
 import type { Limits } from "./request";
 import { LINEARIZABLE, type Routes } from "./routes";
 import { Pages, type ScanOptions, spanOf } from "./scan";
+import { performance } from "./timers";
 import { backoffMs, sleep } from "./waiting";
 
 const MARGIN_MS_MAX = 2000;

@@ -1,4 +1,5 @@
 import { pauseMs } from "./policy";
+import { clearTimeout, setImmediate, setTimeout } from "./timers";
 
 export type Signals = readonly (AbortSignal | undefined)[];
 

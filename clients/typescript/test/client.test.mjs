@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { ConditionFailed, InvalidRequest, LockTaken, OutcomeUnknown, Unavailable } from "multiraft";
+import { wallClock } from "../dist/timers.js";
 import { blockEventLoop, connect, eventually, lockHandler, startNode } from "./mock_node.mjs";
 
 const serve = async (t, handle, options) => connect(t, await startNode(t, { handle }), options);
@@ -136,7 +137,7 @@ test("a lock is lost after a suspend, which only the wall clock shows", async (t
   const lock = await db.lock("a", { ttl: 15 });
   assert.equal(lock.lost.aborted, false);
   const later = Date.now() + 9000;
-  t.mock.method(Date, "now", () => later);
+  t.mock.method(wallClock, "now", () => later);
   assert.equal(lock.lost.reason.code, "lock_lost");
 });
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import ownTimers from "../dist/timers.js";
 import {
   PROXY, connect, eventually, getAll, lockHandler, startNode, startNodes,
 } from "./mock_node.mjs";
@@ -11,10 +12,11 @@ test("hedges that do not help wait for tokens, without polling", async (t) => {
   const began = performance.now();
   getAll(connect(t, node), 100).catch(() => {});
   await eventually(() => node.requests.length >= 134);
-  const timers = t.mock.method(globalThis, "setTimeout");
+  const timers = t.mock.method(ownTimers, "setTimeout");
   await sleep(2000);
   const [hedges, seconds] = [node.requests.length - 100, (performance.now() - began) / 1000];
   assert.ok(hedges > 34 && hedges <= 32 + 4 * seconds, `${hedges} hedges`);
+  assert.ok(timers.mock.callCount() > 0);
   assert.ok(timers.mock.callCount() < 100 * 4 * seconds, `${timers.mock.callCount()} timers`);
 });
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { performance } from "../dist/timers.js";
 import { PROXY, connect, eventually, getAll, refuse, startNode } from "./mock_node.mjs";
 
 test("a burst at a node that serves in order is hardly hedged, and keeps its slots", async (t) => {

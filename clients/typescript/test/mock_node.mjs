@@ -31,7 +31,7 @@ export async function startNode(t, fields = {}) {
     else if (request.url === "/readyz") node.surveys++;
     else if (request.url !== "/v1/nodes") node.requests.push(request);
     if (node.isFrozen) return;
-    response.setHeader("Multiraft-Served-By", "1").setHeader("Multiraft-Time", Date.now());
+    response.setHeader("Multiraft-Served-By", node.port).setHeader("Multiraft-Time", Date.now());
     response.setHeader("X-Request-Id", request.headers["x-request-id"]);
     if (!node.isOld) response.setHeader("Multiraft-Cluster", node.cluster);
     for (const [name, value] of Object.entries(node.headers)) response.setHeader(name, value);
@@ -41,7 +41,8 @@ export async function startNode(t, fields = {}) {
     // The tests rely on the client's first choice, so no survey may move it.
     if (request.url === "/readyz") return refuse(response, 404, "no_such_path");
     if (request === node.requests.at(-1)) return node.handle(response, request);
-    const nodes = node.peers.map(({ address }) => ({ api_address: address }));
+    const nodes = [node, ...node.peers].map((each) =>
+      ({ id: each.port, api_address: each.advertised ?? each.address, self: each === node }));
     response.end(JSON.stringify({ nodes }));
     node.discoveries++;
   });

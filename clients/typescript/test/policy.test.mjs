@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Budget } from "../dist/budget.js";
 import * as policy from "../dist/policy.js";
+import { performance } from "../dist/timers.js";
 
 const { decisions } = JSON.parse(readFileSync(new URL("../../policy.json", import.meta.url)));
 
@@ -35,6 +36,9 @@ const DECIDERS = {
   usual_time: ({ usualMs, tookMs }) => ({ usualMs: policy.usualTimeMs(usualMs, tookMs) }),
   tokens: countTokens,
   slot: ({ usualMs }) => ({ tradeAfterMs: policy.slotTimeMs(usualMs) }),
+  leaving: policy.onLeaving,
+  learning: (facts) => ({ learns: policy.learns(facts) }),
+  spread: (facts) => ({ moves: policy.spreads(facts) }),
   survey: ({ medianMs, distanceMs, pauseMs }) => ({
     moves: policy.isClearlyNearer(medianMs, distanceMs),
     pauseMs: policy.nextSurveyPauseMs(pauseMs),

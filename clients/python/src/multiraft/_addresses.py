@@ -62,6 +62,15 @@ class Address:
         return self.host_header if ip == self.endpoint.host else f"{self.host_header} at {ip}"
 
     @property
+    def node_key(self) -> str:
+        """The same for all addresses of a node. A proxy counts as a node of its own."""
+        return self.node if self.node and not self.is_proxy else str(self)
+
+    @property
+    def ip_and_port(self) -> HostPort:
+        return HostPort(*self.socket_address[:2])
+
+    @property
     def distance(self) -> float:
         return min(self.round_trips, default=math.inf)
 

@@ -228,7 +228,7 @@ class AsyncClient(AsyncKeyspace):
     Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
     `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
     The files, including `token_file`, are read again when they change. `cluster` is the id of the
-    only cluster that the client may use.
+    only cluster that the client may use. With `discovery=False`, it uses only its endpoints.
     """
 
     def __init__(
@@ -236,6 +236,7 @@ class AsyncClient(AsyncKeyspace):
         endpoints: str | Iterable[str] | None = None,
         *,
         cluster: str | None = None,
+        discovery: bool = True,
         token: str | None = None,
         token_file: FilePath | None = None,
         ca: FilePath | None = None,
@@ -244,8 +245,8 @@ class AsyncClient(AsyncKeyspace):
         timeout: float | None = None,
     ) -> None:
         settings = Settings(
-            endpoints, cluster=cluster, token=token, token_file=token_file, ca=ca, cert=cert,
-            key=key, timeout=timeout,
+            endpoints, cluster=cluster, discovery=discovery, token=token, token_file=token_file,
+            ca=ca, cert=cert, key=key, timeout=timeout,
         )
         super().__init__(Keys(Caller(settings, AsyncRuntime), settings.group))
 

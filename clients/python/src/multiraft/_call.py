@@ -58,6 +58,7 @@ class Call:
         self._open: list[Exchange] = []
         self._gates: list[Gate] = []
         self._tried: dict[Address, float] = {}
+        self._waits: dict[Address, float] = {}  # How long the last failure of each has taken.
         self._failures: dict[str, OSError] = {}
         self._lines = "Multiraft-Leader-Wait: 250\r\n"
         for name, text in request.headers.items():
@@ -276,6 +277,7 @@ class Call:
             was_sent=last.connection.was_sent,
             is_proxy=address.is_proxy,
             loses_requests=time < address.loses_requests_until,
+            has_stalled=self.scope.cluster.has_stalled(address, time),
             are_all_down=self._are_addresses_down(),
             is_long_work=request.is_long_work,
             is_renewal=request.is_renewal,
@@ -399,8 +401,8 @@ class Call:
         duration = time - attempt.started_at
         if not self._request.is_stream:  # That of a watch may have waited for the application.
             address.usual_seconds = policy.usual_time(address.usual_seconds, duration)
-        if address is not cluster.current and cluster.current in self._tried:
-            cluster.use(address)
+        if address is not cluster.current:
+            self._note_rescue(attempt, time)
         if not self._open or (oldest := self._open[0]).started_at > attempt.started_at:
             return
         lesson = policy.on_overtaking(
@@ -416,11 +418,23 @@ class Call:
         if lesson.closes_idle:
             self.scope.pool.discard_idle(oldest.address, oldest.started_at)
 
+    def _note_rescue(self, served: Exchange, time: float) -> None:
+        cluster, current = self.scope.cluster, self.scope.cluster.current
+        # An older attempt does not count, or each call that an election has delayed would move the
+        # client once more.
+        if current is None or self._tried.get(current, NEVER) < cluster.used_since:
+            return
+        if current.node_key != served.address.node_key:
+            older = [each.address for each in self._open if each.started_at < served.started_at]
+            cluster.leave(current, time, current in older, self._waits.get(current, 0))
+        cluster.use(served.address, time)
+
     def _on_failure(self, attempt: Exchange, failure: OSError, time: float) -> None:
         scope, connection, address = self.scope, attempt.connection, attempt.address
         log.debug("a request to %s has failed: %r", address, failure)
         scope.pool.discard(connection)
         self._failures[str(address)] = failure
+        self._waits[address] = time - attempt.started_at
         damage = policy.on_failure(
             cause=self._cause_of(attempt, failure),
             is_write=self._request.writes,
@@ -460,6 +474,7 @@ class Call:
             self._note_service(attempt, time)
             raise response.error()
         self._refusal = response.error()
+        self._waits[attempt.address] = time - attempt.started_at
         if reaction.action == "await_others":
             self._may_retry = False
             return

@@ -17,7 +17,7 @@ _inherited: list[Scope] = []
 class Caller:
     def __init__(self, settings: Settings, runtime_type: type[Runtime]) -> None:
         self.timeout = settings.timeout
-        self.cluster = Cluster(settings.endpoints, settings.cluster)
+        self.cluster = Cluster(settings.endpoints, settings.cluster, settings.discovery)
         self.before_close: set[Stop] = set()
         self.is_closed = False
         self.credentials = settings.credentials

@@ -233,7 +233,7 @@ class Client(Keyspace):
     Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
     `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
     The files, including `token_file`, are read again when they change. `cluster` is the id of the
-    only cluster that the client may use.
+    only cluster that the client may use. With `discovery=False`, it uses only its endpoints.
     """
 
     def __init__(
@@ -241,6 +241,7 @@ class Client(Keyspace):
         endpoints: str | Iterable[str] | None = None,
         *,
         cluster: str | None = None,
+        discovery: bool = True,
         token: str | None = None,
         token_file: FilePath | None = None,
         ca: FilePath | None = None,
@@ -249,8 +250,8 @@ class Client(Keyspace):
         timeout: float | None = None,
     ) -> None:
         settings = Settings(
-            endpoints, cluster=cluster, token=token, token_file=token_file, ca=ca, cert=cert,
-            key=key, timeout=timeout,
+            endpoints, cluster=cluster, discovery=discovery, token=token, token_file=token_file,
+            ca=ca, cert=cert, key=key, timeout=timeout,
         )
         super().__init__(Keys(Caller(settings, BlockingRuntime), settings.group))
 

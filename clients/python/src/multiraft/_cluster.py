@@ -1,12 +1,17 @@
 """Which cluster the client uses, which addresses belong to it, and whose response has arrived."""
 
 import collections
+import hashlib
+import ipaddress
 import math
+import os
 import socket
 import ssl
 import threading
 
+from . import _policy as policy
 from ._addresses import NEVER, Address, Endpoint
+from ._departures import Departures
 from ._http import ResponseParser
 from ._messages import foreign_response, parse_object
 from ._pool import Exchange
@@ -55,23 +60,33 @@ def is_unread_refusal(response: ResponseParser) -> bool:
 class Cluster:
     """All threads and event loops of a client share it. `lock` guards the lists of endpoints."""
 
-    def __init__(self, endpoints: list[HostPort], named: str | None) -> None:
+    def __init__(self, endpoints: list[HostPort], named: str | None, discovery: bool) -> None:
         self.lock = threading.RLock()
         self.id = named
         self.is_chosen = named is not None
         self.replacements = 0  # How often the client has followed a replacement.
         self.current: Address | None = None
+        self.used_since = NEVER
+        self.departures = Departures()
         self.given = [Endpoint(each, is_given=True) for each in dict.fromkeys(endpoints)]
         self.learned: list[Endpoint] = []
+        self.has_discovery = discovery
         self.next_discovery_at = NEVER
         self.is_named = named is not None
+        # It stays true, because the nodes at the given addresses may be removed from the cluster.
+        self._may_learn = False
+        # A name that a node advertises, while its lookup decides about learning from this list.
+        self._advertised: tuple[Endpoint, list[Json], Address] | None = None
+        self._seed = os.urandom(16)
         self._has_been_used = False
         self._first_vote_at = math.inf
 
     def after_fork(self) -> None:
         """The threads of the parent are gone, and the child makes its own choice of an address."""
         self.lock = threading.RLock()
-        self.current = None
+        self.current, self._seed = None, os.urandom(16)
+        if self._advertised:
+            self._advertised, self.next_discovery_at = None, NEVER
         for endpoint in self.endpoints():
             endpoint.lookup = None
         for address in self.addresses():
@@ -83,15 +98,56 @@ class Cluster:
     def addresses(self) -> list[Address]:
         return [address for endpoint in self.endpoints() for address in endpoint.addresses]
 
-    def use(self, address: Address) -> None:
+    def is_resolving(self) -> bool:
+        return bool(self._advertised) or any(endpoint.lookup for endpoint in self.endpoints())
+
+    def collect_lookups(self) -> None:
+        for endpoint in self.endpoints():
+            endpoint.collect()
+        if self._advertised:
+            name, nodes, source = self._advertised
+            name.collect()
+            if not name.lookup:
+                self._advertised = None
+                if self._given_places() & {each.ip_and_port for each in name.addresses}:
+                    self._may_learn = True
+                    self.learn(nodes, source)
+
+    def rank(self, node_key: str) -> bytes:
+        """It is random, differs between clients, and never changes."""
+        return hashlib.sha256(self._seed + node_key.encode()).digest()
+
+    def pick_nearest(self, addresses: list[Address]) -> Address:
+        """Returns the one with the highest rank of those that are equally near."""
+        farthest = min(each.distance for each in addresses) + policy.EQUAL_SECONDS
+        near = [each for each in addresses if each.distance <= farthest]
+        return max(near, key=lambda each: self.rank(each.node_key))
+
+    def use(self, address: Address, time: float) -> None:
         address.suspect_at = math.inf
-        self.current, self._has_been_used = address, True
+        self.current, self.used_since, self._has_been_used = address, time, True
+        self.departures.note_return(address, time)
+
+    def leave(
+        self, address: Address, time: float, is_silent: bool = False, waited: float = 0
+    ) -> None:
+        """Avoids its node for a pause."""
+        self.departures.keep_only(self.addresses())
+        self.departures.add(address, time, is_silent, waited)
+
+    def has_stalled(self, address: Address, time: float) -> bool:
+        """An early hedge helps only if there is another node."""
+        return self.departures.has_stalled(address, time) and any(
+            each.node and not each.failure and each.node_key != address.node_key
+            for each in self.addresses()
+        )
 
     def mark_down(self, address: Address, failure: OSError, time: float) -> None:
         log.debug("%s is down: %r", address, failure)
         address.fail(failure, time)
         if address is self.current:
             self.current = None
+            self.leave(address, time, is_silent=isinstance(failure, TimeoutError))
 
     def is_up(self, address: Address) -> bool:
         # A node that has no cluster yet refuses every request that names one.
@@ -170,7 +226,8 @@ class Cluster:
         log.warning("the cluster %s has been replaced by %s, which is now used", self.id, cluster)
         self.replacements += 1
         self.id, self.current, self.learned = cluster, None, []
-        self.next_discovery_at = NEVER
+        self.next_discovery_at, self._advertised = NEVER, None
+        self.departures.keep_only([])
         for address in self.addresses():
             address.foreign_probes, address.next_probe_at, address.probed_at = 0, NEVER, NEVER
 
@@ -197,13 +254,33 @@ class Cluster:
     def learn(self, nodes: list[Json], source: Address) -> None:
         """Takes the list of /v1/nodes, as `source` has returned it."""
         known = {endpoint.host_port: endpoint for endpoint in self.learned}
-        given = {endpoint.host_port for endpoint in self.given}
-        given |= {HostPort(*each.socket_address[:2]) for each in self.addresses() if each.is_given}
-        # The source comes last, because the others are needed when it has failed.
-        nodes = sorted(nodes, key=lambda node: (bool(node["self"]), node["state"] != "live"))
+        given = self._given_places()
+        # In a large cluster, the ranks make each client learn other nodes.
+        nodes = sorted(
+            nodes, key=lambda node: (node["state"] == "live", self.rank(str(node["id"]))),
+            reverse=True,
+        )
         listed = [parse_endpoint(node["api_address"], source.endpoint.host) for node in nodes]
+        own = next((each for each, node in zip(listed, nodes) if node["self"]), None)
+        has_same_port = own is not None and own.port == source.endpoint.port
+        self._may_learn = self._may_learn or policy.learns(
+            is_listed=not given.isdisjoint(listed),
+            is_loopback=ipaddress.ip_address(source.socket_address[0]).is_loopback,
+            has_same_port=has_same_port,
+            is_proxy=source.is_proxy,
+        )
+        if not self._may_learn:
+            if own and has_same_port:
+                self._advertised = Endpoint(own, is_given=False), nodes, source
+                self._advertised[0].look_up()
+            return
         others = [each for each in dict.fromkeys(listed) if each and each not in given]
+        others.sort(key=lambda each: each != source.endpoint)  # The client must keep its node.
         self.learned = [known.get(each) or Endpoint(each, False) for each in others[:LEARNED_MAX]]
+
+    def _given_places(self) -> set[HostPort]:
+        resolved = {each.ip_and_port for each in self.addresses() if each.is_given}
+        return resolved | {endpoint.host_port for endpoint in self.given}
 
     def forget_early_failures(self, since: float) -> None:
         """Until the cluster has been reached, each call finds out for itself."""

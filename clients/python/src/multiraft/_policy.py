@@ -32,6 +32,12 @@ SLOT_SECONDS = 0.5
 EQUAL_SECONDS = 0.0005
 SURVEY_PAUSE_SECONDS_MIN = 1
 SURVEY_PAUSE_SECONDS_MAX = 60
+SURVEYS_BEFORE_SPREADING = 3
+STALL_SECONDS = 1
+AVOID_AFTER_FAILURE_SECONDS = 2
+AVOID_AFTER_STALL_SECONDS = 30
+AVOID_SECONDS_MAX = 600
+TRIAL_SECONDS = 30
 
 STORED_CODES = ("precondition_failed", "not_a_number", "overflow")
 PERMANENT_CODES = ("no_space", "idempotency_key_expired", "response_expired")
@@ -77,6 +83,11 @@ class Lesson(NamedTuple):
     earns_tokens: bool
     loses_requests: bool
     closes_idle: bool
+
+
+class Avoidance(NamedTuple):
+    has_stalled: bool
+    pause: float
 
 
 def error_type(status: int, code: str) -> type[errors.Error]:
@@ -127,19 +138,20 @@ def pause(*, failures: int, retry_after: str, chance: float) -> float:
 
 def hedge(
     *, timeout: float, hedges: int, usual: float, heard: float, was_sent: bool, is_proxy: bool,
-    loses_requests: bool, are_all_down: bool, is_long_work: bool, is_renewal: bool,
-    body_bytes: int, transit: float = 0,
+    loses_requests: bool, has_stalled: bool, are_all_down: bool, is_long_work: bool,
+    is_renewal: bool, body_bytes: int, transit: float = 0,
 ) -> Hedge:
     if are_all_down:
         return Hedge(0, needs_token=False)
     third, overdue = timeout / 3, 3 * usual
+    is_doubted = is_proxy or has_stalled and not is_long_work
     if loses_requests:
         first = min(max(overdue, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
     else:
-        first = PROXY_HEDGE_SECONDS if is_proxy else NODE_HEDGE_SECONDS
+        first = PROXY_HEDGE_SECONDS if is_doubted else NODE_HEDGE_SECONDS
     after = min(max(first * (1 << min(hedges, 16)), overdue), third)
     after += max(body_bytes / (1 << 20), transit)
-    if was_sent and not (is_proxy or loses_requests):
+    if was_sent and not (is_doubted or loses_requests):
         trusted = heard + min(NODE_HEDGE_SECONDS, third)
         if not is_long_work:
             trusted = min(trusted, LIVE_NODE_HEDGE_SECONDS, third)
@@ -162,6 +174,25 @@ def usual_time(usual: float, took: float) -> float:
 
 def slot_time(usual: float) -> float:
     return max(SLOT_SECONDS, 3 * usual)
+
+
+def on_leaving(
+    *, is_silent: bool, waited: float, last_pause: float, is_avoided: bool, used: float
+) -> Avoidance:
+    has_stalled = is_silent or waited >= STALL_SECONDS
+    first = AVOID_AFTER_STALL_SECONDS if has_stalled else AVOID_AFTER_FAILURE_SECONDS
+    if used >= min(20 * last_pause, AVOID_SECONDS_MAX):
+        return Avoidance(has_stalled, first)
+    grown = last_pause if is_avoided else 2 * last_pause
+    return Avoidance(has_stalled, min(max(grown, first), AVOID_SECONDS_MAX))
+
+
+def learns(*, is_listed: bool, is_loopback: bool, has_same_port: bool, is_proxy: bool) -> bool:
+    return is_listed or is_loopback and has_same_port and not is_proxy
+
+
+def spreads(*, surveys: int, distance: float, least: float, outranks: bool) -> bool:
+    return outranks and surveys >= SURVEYS_BEFORE_SPREADING and distance <= least + EQUAL_SECONDS
 
 
 def is_clearly_nearer(median: float, distance: float) -> bool:

@@ -4,6 +4,7 @@ Probes and discovery belong to no call. Any call that waits drives them, and so 
 """
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._addresses import NEVER, Address
@@ -16,7 +17,7 @@ from ._policy import (
 )
 from ._pool import Exchange, Pool
 from ._runtime import Runtime
-from ._survey import Survey, pick_nearest
+from ._survey import Survey
 from ._system import chance, log, now, reraise_if_foreign
 from ._values import Json
 
@@ -56,14 +57,11 @@ class Prober:
         return own + self._survey.connections()
 
     def is_busy(self) -> bool:
-        return bool(self._errands or self._survey.open) or self._is_resolving()
+        return bool(self._errands or self._survey.open) or self._cluster.is_resolving()
 
     def needs_reader(self) -> bool:
         """Without an event loop, a survey's times are right only if the calls wait for it too."""
         return bool(self._survey.open) and self._runtime.is_blocking
-
-    def _is_resolving(self) -> bool:
-        return any(endpoint.lookup for endpoint in self._cluster.endpoints())
 
     def choose(
         self, tried: dict[Address, float], since: float, patience: float, time: float
@@ -81,23 +79,29 @@ class Prober:
                 cluster.forget_early_failures(since)
                 self._search(time, is_urgent=True)
                 return None
+            is_avoided = cluster.departures.is_avoided
+            welcome = [each for each in ready if not is_avoided(each, time)]
             if (current := cluster.current) is None:
-                cluster.use(current := pick_nearest(ready))
+                if not welcome and self._awaits(lambda each: not is_avoided(each, time), time):
+                    return None
+                cluster.use(current := cluster.pick_nearest(welcome or ready), time)
                 self.due_at = NEVER
                 if self._discover(current, time):
                     self._first_discovery_at = time
             # An application may make one call, and its next one only after the node has failed.
             if time < self._first_discovery_at + patience:
-                if self._is_resolving() or not all(each.is_probe for each in self._errands):
+                if cluster.is_resolving() or not all(each.is_probe for each in self._errands):
                     return None
                 self._first_discovery_at = NEVER
-            if current not in tried:
+            asked = {each.node_key: tried[each] for each in sorted(tried, key=tried.__getitem__)}
+            if current.node_key not in asked:
                 return current
-            if all(address in tried for address in ready):
-                self._search(time, is_urgent=False)
-                if self._expects_alternative(tried, time):
+            if all(each.node_key in asked for each in welcome):
+                if self._awaits(lambda each: each.node_key not in asked, time):
                     return None
-            return min(ready, key=lambda address: tried.get(address, NEVER))
+            return min(ready, key=lambda each: (
+                asked.get(each.node_key, NEVER), each not in welcome, tried.get(each, NEVER)
+            ))
 
     def _is_ready(self, address: Address, time: float) -> bool:
         if address is self._cluster.current:
@@ -109,12 +113,14 @@ class Prober:
         """While calls succeed, they need not wait for the periodic probe."""
         return time - address.probed_at < REFRESH_SECONDS * (1 + (time - address.heard_at < 1))
 
-    def _expects_alternative(self, tried: dict[Address, float], time: float) -> bool:
+    def _awaits(self, is_better: Callable[[Address], bool], time: float) -> bool:
+        """Probes the other addresses. Returns whether a better one may be ready very soon."""
+        self._search(time, is_urgent=False)
         probes = [errand.exchange for errand in self._errands if errand.is_probe]
         return any(
             time < probe.started_at + ALTERNATIVE_WAIT_SECONDS
             for probe in probes
-            if not probe.address.failure and probe.address not in tried
+            if not probe.address.failure and is_better(probe.address)
         )
 
     def _search(self, time: float, is_urgent: bool) -> None:
@@ -180,8 +186,7 @@ class Prober:
         with cluster.lock:
             self._runtime.poll(self.connections())
             time = now()
-            for endpoint in cluster.endpoints():
-                endpoint.collect()
+            cluster.collect_lookups()
             for errand in self._errands.copy():
                 self._check(errand, time)
             if not cluster.is_chosen:
@@ -196,7 +201,7 @@ class Prober:
 
     def _awaits_votes(self) -> bool:
         is_unasked = (each.probed_at == each.failed_at for each in self._cluster.addresses())
-        return self._is_resolving() or any(is_unasked)
+        return self._cluster.is_resolving() or any(is_unasked)
 
     def _tend_current(self, time: float) -> float:
         """Returns when it has to run again."""
@@ -289,7 +294,7 @@ class Prober:
         address.pass_probe(time)
 
     def _discover(self, address: Address, time: float) -> bool:
-        is_due = time >= self._cluster.next_discovery_at
+        is_due = self._cluster.has_discovery and time >= self._cluster.next_discovery_at
         if is_due:
             self._cluster.next_discovery_at = time + REFRESH_SECONDS
             lines = self._credentials.header_line

@@ -60,6 +60,7 @@ class Settings:
         endpoints: str | Iterable[str] | None,
         *,
         cluster: str | None,
+        discovery: bool,
         token: str | None,
         token_file: FilePath | None,
         ca: FilePath | None,
@@ -87,6 +88,9 @@ class Settings:
         if cluster is not None and not is_cluster_id(cluster):
             raise InvalidRequest("cluster must be a string with the id that /v1/cluster reports")
         self.cluster = cluster
+        if not isinstance(discovery, bool):
+            raise InvalidRequest("discovery must be True or False")
+        self.discovery = discovery
 
         texts = _entries(endpoints)
         self.endpoints = _endpoints(texts)

@@ -1,4 +1,4 @@
-"""Measures the distances of the addresses, and moves the client to one that is clearly nearer."""
+"""Measures the distances of the addresses, and moves the client to a nearer or preferred node."""
 
 import math
 from dataclasses import dataclass, field
@@ -7,16 +7,11 @@ from . import _policy as policy
 from ._addresses import SURVEY_REQUESTS, Address
 from ._cluster import Cluster
 from ._connection import Connection
+from ._departures import Departure
 from ._pool import Exchange, Pool
 from ._system import chance, log
 
 SURVEY_SECONDS_MAX = 2
-
-
-def pick_nearest(addresses: list[Address]) -> Address:
-    """Returns a random one of those that are equally near."""
-    farthest = min(each.distance for each in addresses) + policy.EQUAL_SECONDS
-    return chance.choice([each for each in addresses if each.distance <= farthest])
 
 
 @dataclass(eq=False, slots=True)
@@ -35,6 +30,8 @@ class Survey:
         self._pool = pool
         self._medians: dict[Address, float] = {}  # Of the complete measurements.
         self._pause: float = policy.SURVEY_PAUSE_SECONDS_MIN
+        self._count = 0
+        self._departure: Departure | None = None  # The last one that has hastened the surveys.
 
     def connections(self) -> list[Connection]:
         return [each.exchange.connection for each in self.open.copy()]
@@ -43,6 +40,10 @@ class Survey:
         current = self._cluster.current
         if current and self.due_at == math.inf:
             self.due_at = time + self._pause
+        departure = self._cluster.departures.latest
+        if departure and departure is not self._departure and not self.open:
+            self._departure, self._pause = departure, min(self._pause, departure.pause)
+            self.due_at = min(self.due_at, departure.until)
         if self.open:
             for measurement in self.open.copy():
                 self._check(measurement, time)
@@ -53,9 +54,8 @@ class Survey:
 
     def _start(self, current: Address, time: float) -> None:
         cluster = self._cluster
-        has_proxy = any(each.is_given and each.is_proxy for each in cluster.addresses())
         others = []
-        for endpoint in cluster.given if has_proxy else cluster.endpoints():
+        for endpoint in cluster.endpoints():
             endpoint.refresh(time)
             others += [each for each in endpoint.addresses if each is not current]
         if not others or cluster.id is None:
@@ -96,12 +96,28 @@ class Survey:
         medians, self._medians = self._medians, {}
         self._pause = policy.next_survey_pause(self._pause)
         self.due_at = time + self._pause
-        distance = current.distance if current else 0
-        nearer = [
-            address for address, median in medians.items()
-            if policy.is_clearly_nearer(median, distance) and cluster.is_up(address)
+        if current and (better := self._better_than(current, medians, time)):
+            address = cluster.pick_nearest(better)
+            log.debug("the client moves from %s to %s", current, address)
+            if current.distance == math.inf:  # It is not ready.
+                cluster.leave(current, time)
+            cluster.use(address, time)
+        self._count += 1
+
+    def _better_than(
+        self, current: Address, medians: dict[Address, float], time: float
+    ) -> list[Address]:
+        cluster = self._cluster
+        usable = [
+            each for each in medians
+            if cluster.is_up(each) and not cluster.departures.is_avoided(each, time)
         ]
-        if nearer:
-            nearest = pick_nearest(nearer)
-            log.debug("%s is nearer than %s", nearest, current)
-            cluster.use(nearest)
+        nearer = [a for a in usable if policy.is_clearly_nearer(medians[a], current.distance)]
+        least, rank = min(a.distance for a in (current, *usable)), cluster.rank(current.node_key)
+        return nearer or [
+            each for each in usable
+            if policy.spreads(
+                surveys=self._count, distance=each.distance, least=least,
+                outranks=cluster.rank(each.node_key) > rank,
+            )
+        ]

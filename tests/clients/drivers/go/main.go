@@ -23,6 +23,7 @@ type request struct {
 	Op, Client, Name, Token, CA, Cert, Cluster string
 	Snapshot, Feed, Position                   string
 	Checkpoint                                 *float64
+	Discovery                                  *bool
 	Compact, Exclusive, Peek                   bool
 	TakeOver                                   bool   `json:"take_over"`
 	TokenFile                                  string `json:"token_file"`
@@ -175,6 +176,9 @@ func (r *request) serve(ctx context.Context) (any, error) {
 			multiraft.WithCA(r.CA), multiraft.WithCertificate(r.Cert, r.KeyFile), multiraft.WithCluster(r.Cluster)}
 		if r.Timeout != nil {
 			options = append(options, multiraft.WithTimeout(seconds(r.Timeout)))
+		}
+		if r.Discovery != nil {
+			options = append(options, multiraft.WithDiscovery(*r.Discovery))
 		}
 		client, err := multiraft.New(r.Endpoints, options...)
 		clients.Store(r.Client, client)

@@ -75,8 +75,9 @@ async function takeStep(db, txn, step, { runs, reads }) {
 }
 
 const operations = {
-  open(_, { client, endpoints, token, token_file, ca, cert, key_file, timeout, cluster }) {
-    const options = { token, tokenFile: token_file, ca, cert, key: key_file, timeout, cluster };
+  open(_, { client, endpoints, token, token_file, ca, cert, key_file, timeout, cluster, discovery }) {
+    const credentials = { token, tokenFile: token_file, ca, cert, key: key_file };
+    const options = { ...credentials, timeout, cluster, discovery };
     clients.set(client, new Client(endpoints, options));
   },
   close: (db) => db.close(),
