@@ -458,6 +458,11 @@ void KvNode::drain() {
   node_.drain();
 }
 
+void KvNode::begin_drain() {
+  context_.draining = true;
+  node_.begin_drain([] {});
+}
+
 void KvNode::stop() {
   if (admission_) admission_->read_pool().stop();
   stores_->stop();

@@ -140,6 +140,8 @@ class KvNode {
   /// Announces that the node stops, and waits until others have taken its leaderships, at most for
   /// Node::kDrainNs. The services still answer. Not on a worker.
   void drain();
+  /// The same without the wait, which a simulation cannot do. Only after start().
+  void begin_drain();
   /// Ends all work and all threads. Not on a worker. Idempotent.
   void stop();
   /// stop(), then destroys everything but the lock of the state directory. Idempotent.

@@ -226,13 +226,16 @@ void Node::collect_reports(Callback<void(nodes::FreshReports)> done) {
 
 void Node::drain() {
   if (!started()) return;
-  report_exchange_->announce_stop();
-  gossip_->set_draining();
   std::promise<void> drained;
   const std::future<void> end = drained.get_future();
-  host_->drain(kDrainNs, host_->executor(0),
-               [drained = std::move(drained)]() mutable { drained.set_value(); });
+  begin_drain([drained = std::move(drained)]() mutable { drained.set_value(); });
   end.wait();
+}
+
+void Node::begin_drain(Task done) {
+  report_exchange_->announce_stop();
+  gossip_->set_draining();
+  host_->drain(kDrainNs, host_->executor(0), std::move(done));
 }
 
 void Node::stop() {

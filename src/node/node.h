@@ -105,6 +105,8 @@ class Node {
   /// Announces that the node stops, and waits until others have taken its leaderships, at most for
   /// kDrainNs. Does nothing if the node has not started. Not on a worker.
   void drain();
+  /// The same without the wait, for a node that has started. `done` runs on the first worker.
+  void begin_drain(Task done);
   /// Ends all work. host() and its executors exist until abandon(). Not on a worker. Idempotent.
   void stop();
   /// Destroys host and controller. Without a stop() before, this is like a sudden end of the
