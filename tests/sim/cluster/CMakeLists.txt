@@ -18,6 +18,11 @@ mr_testing(mr_sim_http
           user_admin.cc
   DEPS mr_sim_nodes mr_api mr_client Boost::json)
 
+# Its schedule `weak`, which also uses its orders for ranges and its calls of a store.
+mr_testing(mr_sim_weak
+  SOURCES weak_application.cc weak_drill.cc weak_judge.cc weak_store_client.cc weak_watch.cc
+  DEPS mr_sim_nodes mr_client mr_etcd_store mr_etcd_api Boost::json)
+
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
           merge_schedules.cc message_judge.cc placement_drill.cc stop_drill.cc
@@ -32,8 +37,8 @@ mr_binary(multiraft_sim
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
           merge_drill.cc progress_drill.cc pin_judge.cc saved_bytes.cc
           moment_judge.cc sharing_clients.cc sharing_drill.cc
-  DEPS mr_sim_http mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability
-       absl::flat_hash_map)
+  DEPS mr_sim_http mr_sim_weak mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire
+       mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 # 60 seeds run each schedule once. The label `ci` keeps a test out of the default scripts/check, and

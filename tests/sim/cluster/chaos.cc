@@ -221,6 +221,9 @@ void Chaos::inject(Fault fault) {
     case Fault::kDuringTransaction:
       awaits_step_ = true;
       break;
+    case Fault::kWeakNode:
+      weaken(id);
+      break;
     case Fault::kChangeRules:
       operators_.change_rules();
       break;
@@ -234,6 +237,23 @@ void Chaos::inject(Fault fault) {
 }
 
 void Chaos::restart(uint64_t id) { machines_.restart(id, elections(3)); }
+
+/// Full and hanging disks, stalled engines and damage are faults of their own.
+void Chaos::weaken(uint64_t id) {
+  const uint64_t workers = machines_.node(id).settings().workers;
+  switch (random_.below(4)) {
+    case 0:
+      return machines_.stall_worker(id, static_cast<uint32_t>(random_.below(workers)),
+                                    elections(8));
+    case 1:
+      return machines_.slow_engine(id, settings_.heartbeat_ns + elections(0.5), elections(10));
+    case 2:
+      machines_.cut_off(id, elections(3));
+      return machines_.hold_snapshots(id, elections(15));
+    default:
+      return machines_.drain_and_restart(id, elections(3), elections(2));
+  }
+}
 
 void Chaos::partition() {
   const int64_t ns = elections(5);

@@ -29,6 +29,7 @@ class Chaos {
   Fault draw();
   void inject(Fault fault);
   void restart(uint64_t id);
+  void weaken(uint64_t id);
   void partition();
   void slow_network();
   using Stall = void (Machines::*)(uint64_t id, int64_t ns);

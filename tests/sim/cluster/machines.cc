@@ -12,6 +12,9 @@ namespace multiraft::sim {
 namespace {
 
 constexpr int64_t kRestartNs = 100 * env::kMillisecond;
+constexpr std::string_view kSnapshotThread = "snapshots";
+
+std::string worker_thread(uint32_t worker) { return "worker-" + std::to_string(worker); }
 
 }  // namespace
 
@@ -74,7 +77,10 @@ NodeSettings Machines::node_settings(uint64_t id) {
   node.history_bytes_max = settings_.saved_limits.range_bytes;
   node.merges = settings_.merges;
   node.merges_all = settings_.merges_all;
-  node.compares = settings_.compares;
+  if (settings_.compares) {
+    node.compare_interval_ns =
+        static_cast<int64_t>(settings_.compare_elections) * settings_.election_ns();
+  }
   node.labels = labels_of(settings_, id);
   node.repairs_groups = settings_.repairs_groups;
   node.serves_stores = settings_.store;
@@ -242,8 +248,12 @@ void Machines::start(uint64_t id) {
 }
 
 void Machines::start_later(uint64_t id, int64_t ns) {
-  later(ns, [this, id, start = machines_.at(id).starts] {
-    if (machines_.at(id).starts == start) this->start(id);
+  later_in_process(id, ns, [this, id] { start(id); });
+}
+
+void Machines::later_in_process(uint64_t id, int64_t ns, std::function<void()> what) {
+  later(ns, [this, id, start = machines_.at(id).starts, what = std::move(what)] {
+    if (machines_.at(id).starts == start) what();
   });
 }
 
@@ -275,6 +285,31 @@ void Machines::restart(uint64_t id, int64_t down_ns) {
   if (down_ns >= 0) start_later(id, down_ns);
 }
 
+void Machines::drain_and_restart(uint64_t id, int64_t drain_ns, int64_t down_ns) {
+  if (!node(id).serves()) return;
+  say(id, "begins to stop");
+  node(id).begin_drain();
+  later_in_process(id, drain_ns, [this, id, down_ns] { restart(id, down_ns); });
+}
+
+void Machines::stall_worker(uint64_t id, uint32_t worker, int64_t ns) {
+  Machine& machine = machines_.at(id);
+  if (!machine.node->running() || machine.frozen) return;
+  say(id, "has its " + worker_thread(worker) + " stalled for " +
+              std::to_string(ns / env::kMillisecond) + " ms");
+  machine.frozen = true;
+  machine.node->environment().set_paused(worker_thread(worker), true);
+  later(ns, [this, id, start = machine.starts] { resume(id, start); });
+}
+
+void Machines::hold_snapshots(uint64_t id, int64_t ns) {
+  if (!node(id).running()) return;
+  say(id, "gets no Raft snapshot for " + std::to_string(ns / env::kMillisecond) + " ms");
+  node(id).environment().set_paused(kSnapshotThread, true);
+  later_in_process(id, ns,
+                   [this, id] { node(id).environment().set_paused(kSnapshotThread, false); });
+}
+
 void Machines::freeze(uint64_t id, int64_t ns) {
   Machine& machine = machines_.at(id);
   if (!machine.node->running() || machine.frozen) return;
@@ -291,6 +326,9 @@ void Machines::resume(uint64_t id, uint64_t start) {
   machine.frozen = false;
   machine.disturbed_at = now();
   machine.node->environment().freeze(false);
+  for (uint32_t worker = 0; worker < machine.node->settings().workers; ++worker) {
+    machine.node->environment().set_paused(worker_thread(worker), false);
+  }
 }
 
 void Machines::hang_disk(uint64_t id, int64_t ns) {
@@ -298,10 +336,7 @@ void Machines::hang_disk(uint64_t id, int64_t ns) {
   if (!machine.node->running()) return;
   say(id, "has a disk that hangs for " + std::to_string(ns / env::kMillisecond) + " ms");
   machine.node->environment().hang_disk(true);
-  later(ns, [this, id, start = machine.starts] {
-    if (machines_.at(id).starts != start) return;
-    node(id).environment().hang_disk(false);
-  });
+  later_in_process(id, ns, [this, id] { node(id).environment().hang_disk(false); });
 }
 
 void Machines::fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns) {
@@ -328,6 +363,20 @@ void Machines::stall_engine(uint64_t id, int64_t ns) {
   later(ns, [this, id] {
     if (node(id).running()) node(id).engine().set_stalled(false);
   });
+}
+
+void Machines::slow_engine(uint64_t id, int64_t command_ns, int64_t ns) {
+  if (!node(id).serves()) return;
+  say(id, "has an engine that needs " + std::to_string(command_ns / env::kMillisecond) +
+              " ms per command");
+  node(id).engine().set_slow(true);
+  pace_engine(id, command_ns, now() + ns);
+}
+
+void Machines::pace_engine(uint64_t id, int64_t command_ns, env::MonotonicTime end) {
+  if (now() >= end) return node(id).engine().set_slow(false);
+  node(id).engine().allow_command();
+  later_in_process(id, command_ns, [=, this] { pace_engine(id, command_ns, end); });
 }
 
 void Machines::set_clock_rate(uint64_t id, int64_t permille) {
@@ -403,10 +452,12 @@ void Machines::heal() {
     machine.node->disk().crash_after(UINT64_MAX);
     if (machine.frozen) resume(id, machine.starts);
     machine_env.hang_disk(false);
+    machine_env.set_paused(kSnapshotThread, false);
     if (!machine.node->running()) {
       if (!machine.left) start_later(id, 0);
     } else {
       machine.node->engine().set_stalled(false);
+      machine.node->engine().set_slow(false);
       machine.disturbed_at = now();
     }
   }

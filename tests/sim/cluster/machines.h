@@ -66,7 +66,13 @@ class Machines {
   void crash(uint64_t id, env::CrashMode mode, int64_t down_ns);
   /// Stops the process as SIGTERM does, and starts it again after `down_ns`.
   void restart(uint64_t id, int64_t down_ns);
+  /// The same, after the node has drained for `drain_ns`.
+  void drain_and_restart(uint64_t id, int64_t drain_ns, int64_t down_ns);
   void freeze(uint64_t id, int64_t ns);
+  /// One worker stands still, while the other threads run. The node counts as frozen().
+  void stall_worker(uint64_t id, uint32_t worker, int64_t ns);
+  /// No Raft snapshot reaches or leaves the node, as if each of them were very large.
+  void hold_snapshots(uint64_t id, int64_t ns);
   void hang_disk(uint64_t id, int64_t ns);
   /// Leaves only `free_bytes` of the disk for a while.
   void fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns);
@@ -75,6 +81,8 @@ class Machines {
   std::optional<uint64_t> size_of_full_disk(uint64_t id, env::MonotonicTime since) const;
   /// Its engine takes no batch.
   void stall_engine(uint64_t id, int64_t ns);
+  /// Its engine needs `command_ns` for each command, so that its replicas fall behind.
+  void slow_engine(uint64_t id, int64_t command_ns, int64_t ns);
   void set_clock_rate(uint64_t id, int64_t permille);
   /// The highest rate that any clock has had, in thousandths.
   int64_t fastest_clock() const { return fastest_clock_; }
@@ -95,6 +103,8 @@ class Machines {
   /// Call this when the machine's disk has lost or changed durable data. Only one machine at a time
   /// may have such a disk, because a majority must remember. False if another one has.
   bool damage(uint64_t id);
+  /// Call this when all replicas of the damaged machine have been replaced and have caught up.
+  void forget_damage() { damaged_ = 0; }
   /// Switches the machine off for good. The cluster must go on without it.
   void scrap(uint64_t id);
   /// True if some disk is damaged.
@@ -150,7 +160,10 @@ class Machines {
   void end(uint64_t id, Machine& machine, const std::function<void(SimNode&)>& how);
   void start_later(uint64_t id, int64_t ns);
   void give_up_replicas(uint64_t id, Machine& machine);
+  /// Like later(), but not if the node's process has ended by then.
+  void later_in_process(uint64_t id, int64_t ns, std::function<void()> what);
   void resume(uint64_t id, uint64_t start);
+  void pace_engine(uint64_t id, int64_t command_ns, env::MonotonicTime end);
   bool run_due();
 
   const Settings& settings_;

@@ -42,7 +42,8 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "datagrams lost and duplicated",
     "rules changed",
     "zone outage",
-    "fault at the next step of a transaction"};
+    "fault at the next step of a transaction",
+    "weak node"};
 
 constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "swarm",
@@ -87,6 +88,7 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "broken-clocks",
     "zones",
     "history",
+    "weak",
 };
 
 /// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
@@ -141,6 +143,7 @@ void draw_faults(Prng& prng, Settings& s) {
   s.faults = log_uniform(prng, 4, 40);
   for (uint32_t& weight : s.weights) {
     if (&weight == &s.weight(Fault::kZoneOutage)) continue;  // It depends on the labels.
+    if (&weight == &s.weight(Fault::kWeakNode)) continue;    // It is drawn last.
     if (prng.chance(0.4)) weight = 1 + static_cast<uint32_t>(prng.below(4));
   }
   // An older disk is noticed only while the other nodes run and remember
@@ -407,6 +410,27 @@ Settings with_history(uint64_t seed, bool merges) {
   return s;
 }
 
+/// The times are the defaults of the server, because those of the client are fixed.
+Settings with_weak_nodes(uint64_t seed) {
+  Prng prng(seed ^ 0x3ea4);
+  Settings s;
+  s.seed = seed;
+  s.schedule = Schedule::kWeak;
+  draw_cluster(prng, s);
+  s.nodes = prng.chance(0.6) ? 3 : prng.between(4, 5);
+  s.groups = 2;
+  s.workers_max = 2;
+  s.heartbeat_ns = 100 * env::kMillisecond;
+  s.log_entries = prng.between(10, 30);
+  s.worker_buffer_bytes = host::kWorkerBufferBytesMin;
+  s.labels = prng.chance(0.5);
+  s.compares = true;
+  s.compare_elections = 6;
+  s.http = true;
+  s.store = prng.chance(0.5);
+  return s;
+}
+
 }  // namespace
 
 std::string_view fault_name(Fault fault) { return kFaultNames[static_cast<size_t>(fault)]; }
@@ -434,6 +458,7 @@ Schedule schedule_of_seed(uint64_t seed, bool merges) {
 
 Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   if (schedule == Schedule::kHistory) return with_history(seed, merges);
+  if (schedule == Schedule::kWeak) return with_weak_nodes(seed);
   Prng prng(seed * 0x9e3779b97f4a7c15ULL + static_cast<uint64_t>(schedule));
   Settings s;
   s.seed = seed;
@@ -457,6 +482,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   s.sharing = prng.chance(0.5) && schedule < Schedule::kBrokenClocks;
   s.upgrades = s.sharing && prng.chance(0.25);
   draw_front_door(prng, s);
+  if (schedule == Schedule::kSwarm && prng.chance(0.4)) s.weight(Fault::kWeakNode) = 4;
   return s;
 }
 

@@ -54,8 +54,9 @@ enum class Fault : uint8_t {
   kChangeRules,
   kZoneOutage,
   kDuringTransaction,
+  kWeakNode,
 };
-inline constexpr size_t kFaults = 37;
+inline constexpr size_t kFaults = 38;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.
@@ -107,8 +108,10 @@ enum class Schedule : uint8_t {
   kZones,
   /// Adds snapshots and feeds to the schedule that the seed chooses. No seed chooses it itself.
   kHistory,
+  /// One node at a time is weak, and no call of a client may suffer. No seed chooses it.
+  kWeak,
 };
-inline constexpr size_t kSchedules = 42;
+inline constexpr size_t kSchedules = 43;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
@@ -143,10 +146,11 @@ struct Settings {
   int64_t heartbeat_ns = 0;
   int64_t heartbeats_per_election = 10;
   bool leases = false;
-  bool labels = false;          ///< Nodes are in zones, and one has a slow disk.
-  bool repairs_groups = false;  ///< As -repair_groups.
-  bool compares = false;        ///< Replicas compare their states during the run.
-  bool uring = false;           ///< Write the log through the simulated io_uring.
+  bool labels = false;              ///< Nodes are in zones, and one has a slow disk.
+  bool repairs_groups = false;      ///< As -repair_groups.
+  bool compares = false;            ///< Replicas compare their states during the run.
+  bool uring = false;               ///< Write the log through the simulated io_uring.
+  uint64_t compare_elections = 72;  ///< The interval of these comparisons, in election timeouts.
   SimEngineOptions engine;
   uint64_t log_entries = 0;  ///< Longer logs are shortened.
   /// For each worker's waiting writes, cached entries and queued messages.

@@ -35,6 +35,7 @@ ShrunkLimits::ShrunkLimits(const Settings& settings)
     : settings_(settings), limits_(std::bind_front(&ShrunkLimits::choose, this)) {}
 
 bool ShrunkLimits::shrinks(std::string_view family, Prng& random) const {
+  if (settings_.schedule == Schedule::kWeak) return false;  // Its calls must not be refused.
   if (settings_.history && std::ranges::count(kLimitsOfHistory, family) > 0) {
     return random.chance(kShareOfHistoryLimits);
   }

@@ -14,6 +14,13 @@ namespace {
 
 Status stalled() { return {StatusCode::kOverloaded, "simulated write stall"}; }
 
+class DamagedCursor final : public kv::RecordCursor {
+ public:
+  Result<bool> next(kv::Record& /*out*/) override {
+    return Status(StatusCode::kCorruption, "simulated checksum mismatch");
+  }
+};
+
 /// Installs a snapshot first on disk and then in memory.
 class DiskWriter final : public SnapshotWriter {
  public:
@@ -89,11 +96,15 @@ class SimMachine final : public kv::KvStateMachine {
       : engine_(engine), group_(group), memory_(std::move(memory)) {}
   ~SimMachine() override { *closed_ = true; }
 
-  Status check(std::string_view command) const override { return memory_->check(command); }
+  Status check(std::string_view command) const override {
+    if (engine_.rejects_commands_) return {StatusCode::kUnsupported, "simulated unknown command"};
+    return memory_->check(command);
+  }
   bool takes_time(std::string_view command) const override { return memory_->takes_time(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
                std::span<ApplyResult> results) override {
     for (const Command& command : commands) engine_.watch_(group_, command);
+    if (engine_.is_slow_) engine_.unpaid_commands_ += commands.size();
     if (!in_memory() && !commands.empty() && kv::absorb_of(commands.front().data)) {
       MR_RETURN_IF_ERROR(memory_->apply(commands, last_index, last_term, results));
       return journal_whole_state();
@@ -115,6 +126,7 @@ class SimMachine final : public kv::KvStateMachine {
     Prefetch real = memory_->prefetch(commands);
     const size_t most = real.commands;
     if (most == 0) return real;
+    if (engine_.is_slow_) return {[] {}, 1};
     return {std::move(reads), draw % 3 == 0 ? 1 : most};
   }
   std::optional<Offspring> offspring_of(std::string_view command) const override {
@@ -221,12 +233,30 @@ SimEngine::SimEngine(env::FileSystem& fs, std::string directory, SimEngineOption
                      ApplyWatch watch, const kv::KvListeners& listeners)
     : options_(std::move(options)),
       watch_(std::move(watch)),
-      memory_(kv::make_memory_engine(listeners)),
+      memory_(kv::make_memory_engine(checkpoints_.intercept(listeners))),
       journal_(in_memory()
                    ? nullptr
                    : std::make_shared<SimJournal>(fs, std::move(directory), options_.born)) {}
 
 SimEngine::~SimEngine() = default;
+
+kv::KvListeners SimEngine::Checkpoints::intercept(kv::KvListeners listeners) {
+  if (listeners.checkpoints) sink = std::exchange(listeners.checkpoints, this);
+  return listeners;
+}
+
+void SimEngine::Checkpoints::on_checkpoint(GroupId group, LogIndex index,
+                                           std::unique_ptr<kv::StateHash> state) {
+  if (is_damaged) {
+    state = std::make_unique<kv::StateHash>(kv::Position{index, Term()},
+                                            std::make_unique<DamagedCursor>());
+  }
+  sink->on_checkpoint(group, index, std::move(state));
+}
+
+void SimEngine::Checkpoints::on_report(GroupId group, const kv::StateReport& report) {
+  sink->on_report(group, report);
+}
 
 Result<std::unique_ptr<kv::KvStateMachine>> SimEngine::open_kv(GroupId group) {
   auto memory = memory_->open_kv(group);
@@ -274,7 +304,7 @@ Result<std::vector<StateMachineEngine::Birth>> SimEngine::births() {
 }
 
 Status SimEngine::commit(uint32_t worker) {
-  if (stalled_) return stalled();
+  if (stalled_ || unpaid_commands_ > 0) return stalled();
   MR_RETURN_IF_ERROR(memory_->commit(worker));
   if (!journal_) return Status::ok();
   if (!flush_asked_ && journal_->unflushed() < options_.unflushed_max) return Status::ok();

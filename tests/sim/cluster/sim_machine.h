@@ -10,6 +10,7 @@
 
 #include "env/file_system.h"
 #include "kv/kv_engine.h"
+#include "kv/state_hash.h"
 #include "sim_journal.h"
 
 namespace multiraft::sim {
@@ -57,18 +58,43 @@ class SimEngine final : public kv::KvEngine {
 
   /// A stalled engine accepts no batches, like RocksDB in a write stall.
   void set_stalled(bool stalled) { stalled_ = stalled; }
+  /// A slow engine applies one command at a time, and commits it only after allow_command().
+  void set_slow(bool is_slow) {
+    is_slow_ = is_slow;
+    unpaid_commands_ = 0;
+  }
+  void allow_command() { unpaid_commands_ -= unpaid_commands_ > 0 ? 1 : 0; }
+  /// While this is set, a comparison of replicas cannot read this engine's states.
+  void set_damaged(bool is_damaged) { checkpoints_.is_damaged = is_damaged; }
+  /// Each replica stops at its next command, until the process starts again.
+  void reject_commands() { rejects_commands_ = true; }
 
  private:
   friend class SimMachine;
+  struct Checkpoints final : kv::CheckpointSink {
+    void on_checkpoint(GroupId group, LogIndex index,
+                       std::unique_ptr<kv::StateHash> state) override;
+    void on_report(GroupId group, const kv::StateReport& report) override;
+    /// Returns the listeners with this object in front of their sink.
+    kv::KvListeners intercept(kv::KvListeners listeners);
+
+    kv::CheckpointSink* sink = nullptr;
+    bool is_damaged = false;
+  };
+
   bool in_memory() const { return options_.kind == MachineKind::kMemory; }
 
   const SimEngineOptions options_;
   const ApplyWatch watch_;
+  Checkpoints checkpoints_;
   const std::unique_ptr<kv::KvEngine> memory_;
   /// Null for the variant in memory. Snapshot writers share it and may outlive the engine.
   const std::shared_ptr<SimJournal> journal_;
   bool flush_asked_ = false;
   bool stalled_ = false;
+  bool is_slow_ = false;
+  uint64_t unpaid_commands_ = 0;
+  bool rejects_commands_ = false;
 };
 
 }  // namespace multiraft::sim

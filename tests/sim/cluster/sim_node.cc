@@ -90,7 +90,9 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   options.stores.on_service = [this](GroupId, grpc::Service* service) {
     if (service == nullptr && watch_.store_ends) watch_.store_ends(settings_.id);
   };
-  if (settings_.compares) options.compare_interval_ns = 72 * settings_.election_ns;
+  if (settings_.compare_interval_ns != 0) {
+    options.compare_interval_ns = settings_.compare_interval_ns;
+  }
   return options;
 }
 

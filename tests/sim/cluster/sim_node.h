@@ -27,11 +27,11 @@ struct NodeSettings {
   uint32_t first_version_max = 0;  ///< Unless it is 0, the first process is an older binary.
   uint32_t workers = 1;
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
-  uint64_t range_bytes_max = 0;    ///< Larger ranges are divided; 0: none is.
-  uint64_t history_bytes_max = 0;  ///< For the saved rows of a range; 0: the default.
-  bool merges = false;             ///< Placement merges small ranges.
-  bool merges_all = false;         ///< For it all ranges are small.
-  bool compares = false;           ///< Replicas compare their states soon and often.
+  uint64_t range_bytes_max = 0;     ///< Larger ranges are divided; 0: none is.
+  uint64_t history_bytes_max = 0;   ///< For the saved rows of a range; 0: the default.
+  bool merges = false;              ///< Placement merges small ranges.
+  bool merges_all = false;          ///< For it all ranges are small.
+  int64_t compare_interval_ns = 0;  ///< Between comparisons of replicas; 0: the default.
   std::string labels;
   bool repairs_groups = false;
   bool serves_stores = false;  ///< The node announces a host for stores, although it has no ports.
@@ -76,6 +76,9 @@ class SimNode final : public node::NodeListener {
   /// Starts the process. Returns the error with which the program would end, or ok if the disk
   /// reached its crash point during the start: see must_end().
   Status start(bool forces_new_cluster = false);
+  /// What SIGTERM does first: the node announces that it stops, and transfers its leaderships.
+  /// Only if serves().
+  void begin_drain() { node_->begin_drain(); }
   /// Stops the process as SIGTERM does, but without transferring leaderships.
   void stop();
   /// Cuts the power, whether the process runs or not. `mode` says which data the disk keeps.

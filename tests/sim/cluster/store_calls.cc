@@ -117,14 +117,21 @@ void StoreCalls::disconnect(uint64_t node) {
 
 std::shared_ptr<StoreCall> StoreCalls::open(std::string method, StoreCall::OnMessage on_message,
                                             StoreCall::OnEnd on_end) {
+  const std::vector<uint64_t> serving = machines_.serving();
+  const uint64_t node =
+      serving.empty() ? machines_.ids().front() : serving[random_.below(serving.size())];
+  return open_at(node, std::move(method), std::move(on_message), std::move(on_end));
+}
+
+std::shared_ptr<StoreCall> StoreCalls::open_at(uint64_t node, std::string method,
+                                               StoreCall::OnMessage on_message,
+                                               StoreCall::OnEnd on_end) {
   auto call = std::make_shared<StoreCall>(executor_, std::move(method), std::move(on_message),
                                           std::move(on_end));
-  const std::vector<uint64_t> serving = machines_.serving();
-  if (serving.empty()) {
+  if (!machines_.node(node).serves()) {
     call->finish(grpc::Code::kUnavailable, etcd_api::kNoLeader.text);
     return call;
   }
-  const uint64_t node = serving[random_.below(serving.size())];
   std::erase_if(calls_[node], [](const auto& other) { return other->is_done(); });
   calls_[node].push_back(call);
   call->connect(machines_.node(node), kStoreGroup);

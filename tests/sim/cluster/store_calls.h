@@ -76,6 +76,8 @@ class StoreCalls {
   /// Calls any running node. One without a replica says that it is unavailable.
   std::shared_ptr<StoreCall> open(std::string method, StoreCall::OnMessage on_message,
                                   StoreCall::OnEnd on_end);
+  std::shared_ptr<StoreCall> open_at(uint64_t node, std::string method,
+                                     StoreCall::OnMessage on_message, StoreCall::OnEnd on_end);
   /// One request and one answer. `done` gets kDeadlineExceeded if the node is silent for too long.
   void ask(std::string method, std::string request,
            std::function<void(grpc::Code, const std::string& answer_or_error)> done);

@@ -24,6 +24,7 @@
 #include "store_clients.h"
 #include "voter_judge.h"
 #include "watchers.h"
+#include "weak_drill.h"
 #include "write_probe.h"
 #include "zone_drill.h"
 #include "zone_judge.h"
@@ -84,8 +85,11 @@ class World {
   }
 
   RunResult run() {
+    uint64_t weak_calls = 0;
     if (!operators_.found_cluster()) {
       machines_.violate("STUCK: the cluster is not founded");
+    } else if (settings_.schedule == Schedule::kWeak) {
+      weak_calls = run_weak_drill(machines_, operators_, recovery_ns());
     } else {
       upgrade_with_locks(machines_, operators_, sharing_clients_);
       user_admin_.begin();
@@ -112,7 +116,7 @@ class World {
             .violation_step = machines_.violation_step(),
             .steps = steps(),
             .seconds = static_cast<double>(machines_.now().ns) / 1e9 - 1000,
-            .requests = clients_.answered() + range_clients_.answered(),
+            .requests = clients_.answered() + range_clients_.answered() + weak_calls,
             .trace_hash = machines_.trace_hash()};
   }
 
