@@ -40,13 +40,17 @@ struct Caller {
   std::shared_ptr<const Credential> credential = nullptr;
   /// For a transaction: the reservation that it passes and ends (service/txn/lock_queue.h), or 0.
   uint64_t reservation = 0;
+  /// With `forwarded`: the sender is a node, which asks the other members itself. Any other sender
+  /// gets redirects, but its request is still forwarded if the replica here cannot serve it.
+  bool is_node = false;
 
   static Caller unrestricted(admission::Account payer) {
     return {.account = std::move(payer), .is_unrestricted = true};
   }
   /// For a request that another node has authorized and forwarded.
   static Caller forwarded_by_node(admission::Account payer) {
-    return {.account = std::move(payer), .forwarded = true, .is_unrestricted = true};
+    return {
+        .account = std::move(payer), .forwarded = true, .is_unrestricted = true, .is_node = true};
   }
 };
 

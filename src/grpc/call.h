@@ -109,8 +109,10 @@ class Service {
 
   /// False while clients should prefer another server. Health checks report it.
   virtual bool is_serving() const { return true; }
-  /// True if the service is about to go away, and other servers can take its clients.
-  virtual bool is_leaving() const { return false; }
+  /// True if other servers should take its clients, because it is about to go away or is behind.
+  virtual bool hands_over() const { return false; }
+  /// True while it does not know yet whether it can serve its clients or should hand them over.
+  virtual bool is_starting() const { return false; }
   /// A rate limit in front of the service has refused one of its calls.
   virtual void on_rate_limited() {}
 };

@@ -32,6 +32,8 @@ class HostListener {
   virtual void on_born(GroupId, ReplicaId) {}
   /// Entries up to `applied` were applied here.
   virtual void on_applied(GroupId group, LogIndex applied) = 0;
+  /// The replica has become weak; see ReadPermit::is_weak. No call says when that ends.
+  virtual void on_weak(GroupId) {}
   /// A message for a replica that this node does not have, or from one that is not a member of its
   /// group.
   virtual void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) = 0;

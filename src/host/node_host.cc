@@ -185,6 +185,8 @@ class NodeHostImpl final : public NodeHost {
   env::MonotonicTime gate_deadline(const Patience& patience) const {
     return patience.ends_without_leader(node_.env.clock().now() + node_.options.election_ns);
   }
+  void await_gate(const Patience& patience, GroupId group, size_t bytes, env::MonotonicTime ends,
+                  RequestGate::Waiter waiter);
   void pass_write(const Patience& patience, GroupId group, SharedBytes command,
                   env::Executor& reply_on, Callback<void(WriteResult)> done);
   void pass_read(const Patience& patience, GroupId group, ReadMode mode,
@@ -196,7 +198,6 @@ class NodeHostImpl final : public NodeHost {
   std::optional<int64_t> longest_stall_ns(std::optional<env::MonotonicTime> (Worker::*since)()
                                               const) const;
   void make_disk_guard();
-  void disk_changed(DiskState state, const std::string& text);
   void make_snapshot_store();
   void find_leftovers();
   Status start_transport();
@@ -206,7 +207,6 @@ class NodeHostImpl final : public NodeHost {
   std::unique_ptr<env::Executor> snapshot_executor_;
   std::unique_ptr<RequestGate> gate_;
   SharedParts node_;
-  bool disk_is_ok_ = true;  ///< The last state that disk_changed() saw; the guard's thread.
   std::vector<std::pair<GroupId, ReplicaId>> recovered_;
   std::atomic<bool> draining_{false};
   bool stopped_ = false;
@@ -261,23 +261,12 @@ void NodeHostImpl::find_leftovers() {
 
 void NodeHostImpl::make_disk_guard() {
   DiskGuard::Hooks hooks;
-  hooks.changed = [this](DiskState state, const std::string& text) { disk_changed(state, text); };
+  hooks.changed = std::bind_front(&HostListener::on_disk_state, &node_.listener);
   hooks.reclaim = node_.options.reclaim_space;
   hooks.lost = [this](const Status& status) { node_.listener.on_fatal(status); };
   node_.disk = std::make_unique<DiskGuard>(node_.env, node_.options.state_dir,
                                            node_.options.log_segment_bytes,
                                            node_.options.identity.node, std::move(hooks));
-}
-
-void NodeHostImpl::disk_changed(DiskState state, const std::string& text) {
-  node_.listener.on_disk_state(state, text);
-  const bool was_ok = std::exchange(disk_is_ok_, state == DiskState::kOk);
-  // The disk may go from ok to critical at once, without being low in between.
-  if (disk_is_ok_ || !was_ok) return;
-  // Other nodes may have space. Done once: if the next leader has none either, it does the same.
-  for (auto& worker : node_.workers) {
-    worker->executor().post([&worker = *worker] { (void)worker.transfer_leadership_away(); });
-  }
 }
 
 /// In parallel, since each worker reads its own log.
@@ -383,15 +372,11 @@ void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedB
     env::posted_to(reply_on, std::move(done))(WriteResult::failure(std::move(why)));
   };
   if (draining_.load(std::memory_order_relaxed)) {
-    return refuse({StatusCode::kUnavailable, "this node is shutting down: ask another member"});
+    return refuse(
+        only_here({StatusCode::kUnavailable, "this node is shutting down: ask another member"}));
   }
   if (command.empty() || command.size() > limits::kProposalBytesMax) {
     return refuse({StatusCode::kTooLarge, "the command is empty or larger than a proposal may be"});
-  }
-  if (node_.disk->low() && node_.options.increases_state_size &&
-      node_.options.increases_state_size(group, command.view())) {
-    MR_COVERAGE("write refused over a full disk");
-    return refuse(node_.disk->no_space_status());
   }
   // The command stays in memory for long, so it must not keep a large receive buffer alive.
   command = std::move(command).trimmed();
@@ -399,13 +384,31 @@ void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedB
     return pass_write(patience, group, std::move(command), reply_on, std::move(done));
   }
   const size_t bytes = command.size();
-  gate_->wait(group, bytes, gate_deadline(patience),
-              [this, patience, group, command = std::move(command), &reply_on,
-               done = std::move(done)](const Status& admitted) mutable {
-                if (admitted) {
-                  return pass_write(patience, group, std::move(command), reply_on, std::move(done));
-                }
-                env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
+  await_gate(patience, group, bytes, gate_deadline(patience),
+             [this, patience, group, command = std::move(command), &reply_on,
+              done = std::move(done)](const Status& admitted) mutable {
+               if (admitted) {
+                 return pass_write(patience, group, std::move(command), reply_on, std::move(done));
+               }
+               env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
+             });
+}
+
+// A node that returns may need many seconds to catch up with the registry. A request that can be
+// forwarded waits for that only while its group has no leader on another node.
+void NodeHostImpl::await_gate(const Patience& patience, GroupId group, size_t bytes,
+                              env::MonotonicTime ends, RequestGate::Waiter waiter) {
+  if (!patience.may_forward) return gate_->wait(group, bytes, ends, std::move(waiter));
+  ends = std::min(ends, now() + node_.options.request_timeout_ns);
+  const env::MonotonicTime until = std::min(ends, now() + node_.options.lag_ns_max());
+  gate_->wait(group, bytes, until,
+              [=, this, waiter = std::move(waiter)](const Status& verdict) mutable {
+                if (verdict || now() >= ends) return waiter(verdict);
+                if (now() < until) return waiter(only_here(verdict));
+                post_to_owner(group, [=, this, waiter = std::move(waiter)](Worker& worker) mutable {
+                  if (worker.follows(group)) return waiter(only_here(verdict));
+                  await_gate(patience, group, bytes, ends, std::move(waiter));
+                });
               });
 }
 
@@ -427,14 +430,13 @@ void NodeHostImpl::pass_write(const Patience& patience, GroupId group, SharedByt
 void NodeHostImpl::read_within(const Patience& patience, GroupId group, ReadMode mode,
                                Callback<void(ReadPermit)> done) {
   if (gate_->passes(group)) return pass_read(patience, group, mode, std::move(done));
-  gate_->wait(
-      group, 0, gate_deadline(patience),
-      [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
-        if (admitted) return pass_read(patience, group, mode, std::move(done));
-        ReadPermit permit;
-        permit.status = admitted;
-        env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
-      });
+  await_gate(patience, group, 0, gate_deadline(patience),
+             [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
+               if (admitted) return pass_read(patience, group, mode, std::move(done));
+               ReadPermit permit;
+               permit.status = admitted;
+               env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
+             });
 }
 
 // -- Membership, leadership, status.

@@ -81,7 +81,7 @@ class NodeHost {
 
   // -- Data.
   /// Proposes here or forwards to the leader; waits for one until the request timeout. kNoSpace:
-  /// the command makes the state grow, and the disk of this node or of the leader is nearly full.
+  /// the command makes the state grow, and the group has no leader or no majority with disk space.
   virtual void write(GroupId group, SharedBytes command, env::Executor& reply_on,
                      Callback<void(WriteResult)> done) = 0;
   /// Finds the read index as `mode` says and waits until it is applied. Then calls `done` on the

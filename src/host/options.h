@@ -79,9 +79,11 @@ struct HostOptions {
   /// Whether a replica in the log must be retired (NodeHost::retire()) before it can receive a
   /// message. It is asked during the start, which an error ends. Null: none must.
   std::function<Result<bool>(GroupId, ReplicaId)> starts_retired;
-  /// Whether a client's command makes the state grow; such commands are refused while the disk is
-  /// nearly full. Null: none does. Any thread.
+  /// Whether a client's command makes the state grow; a leader refuses such commands unless it
+  /// and a majority of the voters have disk space. Null: none does. Any thread.
   std::function<bool(GroupId, std::string_view command)> increases_state_size;
+  /// Whether another node has reported that its disk is nearly full. Must be cheap. Any thread.
+  std::function<bool(NodeId)> has_low_disk = [](NodeId) { return false; };
   /// Whether a command is accepted even while the group's writes or the engine fall behind, because
   /// it is small and refusing it for long would lose data. Null: none is. Not called for group 0.
   std::function<bool(std::string_view command)> is_vital;
@@ -108,6 +110,9 @@ struct HostOptions {
   /// Not called for group 0.
   std::function<LogIndex(StateMachine&)> takeover_index_min;
 
+  /// A follower that needs longer to apply an entry leaves reads to its leader. A busy follower
+  /// needs up to two heartbeats, because it applies in sweeps.
+  int64_t lag_ns_max() const { return std::max(election_ns / 2, 4 * heartbeat_ns); }
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);
   }

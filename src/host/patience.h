@@ -2,6 +2,7 @@
 // How long a client lets its request wait, if that is less than HostOptions::request_timeout_ns.
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "env/clock.h"
@@ -19,6 +20,9 @@ struct Patience {
   /// The request ends once the replica has known no leader for this long. That includes the time
   /// before the request arrived, so that a long outage costs no waiting at all.
   int64_t leader_wait_ns = kForever;
+  /// The caller can forward the request to another member. So the request does not wait for a
+  /// replica that is behind, but ends with a status for which is_only_here() holds.
+  bool may_forward = false;
 
   /// When the request ends if there is no leader from `since` on.
   env::MonotonicTime ends_without_leader(env::MonotonicTime since) const {
@@ -40,6 +44,19 @@ inline constexpr std::string_view kLeaderlessText =
 
 inline bool is_leaderless(const Status& status) {
   return status.code() == StatusCode::kUnavailable && status.message().ends_with(kLeaderlessText);
+}
+
+inline constexpr std::string_view kOnlyHereText = ". This concerns only the replica on that node";
+
+/// Marks a refusal whose cause lies in this replica or node. Nothing was applied.
+inline Status only_here(const Status& why) {
+  return {why.code(), why.message() + std::string(kOnlyHereText)};
+}
+
+/// The error of a write with an unknown outcome may quote such a refusal, but must not pass for
+/// one.
+inline bool is_only_here(const Status& status) {
+  return status.code() != StatusCode::kUnknownOutcome && status.message().ends_with(kOnlyHereText);
 }
 
 }  // namespace multiraft::host

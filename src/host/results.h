@@ -54,6 +54,9 @@ struct ReadPermit {
   /// The state does not advance: the replica cannot apply its next command, or has long received
   /// none of the entries that it lacks, for example because it has no space for a snapshot.
   bool is_stuck = false;
+  /// Clients that stay, such as watches, are better served by another member: the replica has
+  /// stopped, or it knows a leader but is stalled or has been behind for a while.
+  bool is_weak = false;
 };
 
 /// A replica as it is now. The pointers are valid until the current task ends.
@@ -81,6 +84,7 @@ struct ReplicaStatus {
   /// applied.
   bool change_pending = false;
   bool is_stuck = false;  ///< As in ReadPermit.
+  bool is_weak = false;   ///< As in ReadPermit.
   std::string stopped;    ///< Why the replica serves nobody any more; empty if it does.
   /// It is installing a snapshot. `raft` and `last_index` already show that snapshot, although the
   /// installation can still fail. `last_term` is that of the former log.

@@ -6,14 +6,8 @@
 
 namespace multiraft::keyspace {
 
-// A request that may go to no other node and cannot be resent has nothing to be routed. The most
-// frequent ones therefore go straight to the service.
-
 void GroupRouter::write(const Caller& caller, GroupId group, std::string_view key,
                         SharedBytes command, Done<service::WriteAnswer> done) {
-  if (caller.forwarded && !kv::has_idempotency_key(command)) {
-    return ranges_.service.write(caller, group, std::move(command), std::move(done));
-  }
   const auto keys = auth::Interval::key(auth::Role::kWriter, key);
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
   call_range<service::WriteAnswer>(ranges_, caller,
@@ -26,9 +20,6 @@ void GroupRouter::write(const Caller& caller, GroupId group, std::string_view ke
 
 void GroupRouter::read(const Caller& caller, GroupId group, std::string key,
                        const service::ReadOptions& options, Done<service::ReadAnswer> done) {
-  if (caller.forwarded) {
-    return ranges_.service.read(caller, group, std::move(key), options, std::move(done));
-  }
   const auto keys = auth::Interval::key(auth::Role::kReader, key);
   if (auto refused = service::authorize(caller, group, keys)) return done({*refused});
   call_range<service::ReadAnswer>(ranges_, caller,

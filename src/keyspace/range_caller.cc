@@ -180,7 +180,10 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
     return end_round(std::move(call));
   }
   // A redirect to these members could loop, but a request is forwarded only once.
-  if (!error.members.empty() && !call->caller.forwarded) {
+  const bool is_weak = error.reason == service::kWeakReplica;
+  if (!error.members.empty() && !(is_weak ? call->caller.is_node : call->caller.forwarded)) {
+    // If no other member responds, this error says more than that.
+    if (is_weak) call->failure = reply;
     return forward(std::move(call), error.members);
   }
   // A request whose keys have moved was not applied, so it can be retried. Other refusals are
@@ -194,7 +197,7 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
 // -- On other nodes.
 
 void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
-  MR_ASSERT_MSG(!call->caller.forwarded, "a request is forwarded twice");
+  MR_ASSERT_MSG(!call->caller.is_node, "a request is forwarded twice");
   forwards.add();
   (void)call->retry.has_time(clock.now());
   if (!call->forwarded_at && call->caller.account.leader_wait_ns()) {
@@ -306,6 +309,7 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
     routes_.forget(call->range.id);
   }
   if (error.reason == service::kRangeMoved) return refused(std::move(call), std::move(reply));
+  if (error.reason == service::kWeakReplica) call->members.add(error.members);
   if (error.code == StatusCode::kWrongNode) {
     MR_COVERAGE("forwarded request follows a redirect");
     call->members.add(error.members);

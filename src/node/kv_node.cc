@@ -113,7 +113,11 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
   };
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
                             std::bind_front(&etcd::Stores::on_applied, stores_.get()),
-                            std::bind_front(&upkeep::PinKeeper::on_progress, &pin_keeper_)};
+                            std::bind_front(&upkeep::PinKeeper::on_progress, &pin_keeper_),
+                            [this](GroupId group) {
+                              watch_feed_.on_weak(group);
+                              stores_->on_weak(group);
+                            }};
   MR_RETURN_IF_ERROR(connect_epochs(options, restored_at_s));
   const uint64_t buffer_bytes = options.host.buffer_bytes;
   const int64_t election_ns = options.host.election_ns;
@@ -234,7 +238,8 @@ void KvNode::start_upkeep() {
       const auto view = node_.controller().view();
       const registry::GroupRecord* const group = view->group(id);
       const registry::MemberRecord* const member = group ? group->member_on(node) : nullptr;
-      return member != nullptr && member->voter && cluster::may_lead(*view, node);
+      return member != nullptr && member->voter && cluster::may_lead(*view, node) &&
+             !node_.reports().has_low_disk(node);
     };
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(host, env_.clock(),
                                                          options_.balance_interval_ns, may_lead);

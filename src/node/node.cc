@@ -50,6 +50,7 @@ class Node::HostReports final : public host::HostListener {
     if (group == registry::kRegistryGroup) node_.gossip_->on_registry_changed();
     events_.on_applied(group);
   }
+  void on_weak(GroupId group) override { events_.on_weak(group); }
   void on_stray_message(GroupId group, NodeId from_node, ReplicaId from, ReplicaId to) override {
     controller_.on_stray_message(group, from_node, from, to);
   }
@@ -210,6 +211,7 @@ host::HostOptions Node::complete(NodeOptions& options) {
   host.command_clock = &cluster_clock_;
   host.knows_time = [this] { return report_exchange_->knows_time(); };
   host.is_drained = [this](NodeId node) { return cluster::is_drained(*registry_.view(), node); };
+  host.has_low_disk = std::bind_front(&nodes::ReportTable::has_low_disk, &reports_);
   host.engines.insert(host.engines.begin(), &registry_);
   if (host.increases_state_size) {
     host.increases_state_size = [grows = std::move(host.increases_state_size)](

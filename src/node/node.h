@@ -62,6 +62,7 @@ struct ReplicaEvents {
   std::function<void(GroupId)> on_applied = [](GroupId) {};
   /// Each result of NodeHost::take_progress(), about once per second, on the first worker.
   std::function<void(const host::ProgressChanges&)> on_progress = [](const auto&) {};
+  std::function<void(GroupId)> on_weak = [](GroupId) {};
 };
 
 /// The admin request with which a node asks another for its state_dir::EpochRecord.

@@ -1,6 +1,8 @@
 #pragma once
 // The last report of each node, this one included.
 
+#include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -30,10 +32,12 @@ class ReportTable {
     auto shared = std::make_shared<const Entry>(std::move(entry));
     const MutexLock lock(mutex_);
     entries_[node] = std::move(shared);
+    note_low_disks();
   }
   void erase(NodeId node) {
     const MutexLock lock(mutex_);
     entries_.erase(node);
+    note_low_disks();
   }
   /// Null if the node has not answered the last question, or was never asked.
   std::shared_ptr<const Entry> find(NodeId node) const {
@@ -41,8 +45,20 @@ class ReportTable {
     const auto found = entries_.find(node);
     return found == entries_.end() ? nullptr : found->second;
   }
+  /// Takes no lock while all nodes have space.
+  bool has_low_disk(NodeId node) const {
+    if (!is_any_disk_low_.load(std::memory_order_relaxed)) return false;
+    const std::shared_ptr<const Entry> entry = find(node);
+    return entry && entry->report.disk_low;
+  }
 
  private:
+  void note_low_disks() MR_REQUIRES(mutex_) {
+    const auto is_low = [](const auto& each) { return each.second->report.disk_low; };
+    is_any_disk_low_.store(std::ranges::any_of(entries_, is_low), std::memory_order_relaxed);
+  }
+
+  std::atomic<bool> is_any_disk_low_{false};
   mutable Mutex mutex_;
   std::map<NodeId, std::shared_ptr<const Entry>> entries_ MR_GUARDED_BY(mutex_);
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/replication/replication_view.h"
 #include "http/uri.h"
 #include "nodes/port_problems.h"
 
@@ -21,7 +22,7 @@ std::vector<etcd::PortSettings> port_settings(const registry::RegistryView& view
 }
 
 /// A member that is not confirmed yet may have no state, and could only refuse the connection.
-/// One that is leaving would soon close it.
+/// One that is leaving would soon close it, and one that is behind would let its calls time out.
 std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId group) {
   const auto view = node.controller().view();
   const registry::GroupRecord* record = view->group(group);
@@ -37,13 +38,27 @@ std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId grou
   // If a confirmed member stays, a leaving one hands over its clients before the new members have
   // their state. So it must keep them if that member is down or has no port.
   const bool hands_over_early = is_leaving && std::ranges::count(record->members, 0, rank_of) > 0;
+  std::vector<std::string> weak_hosts;
+  const std::vector<nodes::Copy> copies =
+      cluster::ReplicationView(*view, node.reports(), [](NodeId) { return false; })
+          .of(*record)
+          .copies;
+  const auto is_weak = [&copies](NodeId id) {
+    using nodes::CopyState;
+    const auto copy = std::ranges::find(copies, id, &nodes::Copy::node);
+    return copy != copies.end() &&
+           (copy->state == CopyState::kBehind || copy->state == CopyState::kNeedsSnapshot ||
+            copy->state == CopyState::kImpaired);
+  };
   for (const int rank : {0, 1, 2}) {
     for (const registry::MemberRecord& member : record->members) {
       const registry::NodeRecord* other = view->node(member.replica.node());
       if (other == nullptr || other->id == self || other->etcd_host.empty()) continue;
       if (rank_of(member) != rank || member.differs || (is_leaving && member.leaving)) continue;
-      if (!host.is_silent(host.worker_of(group), other->id)) hosts.push_back(other->etcd_host);
+      if (host.is_silent(host.worker_of(group), other->id)) continue;
+      (is_weak(other->id) ? weak_hosts : hosts).push_back(other->etcd_host);
     }
+    if (hosts.empty()) hosts = std::exchange(weak_hosts, {});
     if (!hosts.empty() || hands_over_early) break;
   }
   return hosts;

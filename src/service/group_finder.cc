@@ -135,6 +135,18 @@ Error GroupFinder::not_here(GroupId id, NodeId leader, std::span<const NodeId> w
   return error;
 }
 
+Error GroupFinder::name_others(Subject subject, GroupId group, const Status& why, NodeId leader) {
+  if (!leader || leader == context_.node) leader = likely_leader(group);
+  Error error = not_here(group, leader, {}, redirects_++);
+  if (error.members.empty()) return to_error(why);
+  MR_COVERAGE("service: weak replica names other members");
+  // Only requests for keys pass the router. The others are redirected, which could loop between two
+  // weak replicas unless it leads to the leader.
+  const bool redirects = subject == kGroup && error.members.front().node == leader;
+  return {redirects ? StatusCode::kWrongNode : StatusCode::kUnavailable, why.message(),
+          std::move(error.members), redirects ? "" : kWeakReplica, leader};
+}
+
 // -- Using both.
 
 bool GroupFinder::answer_if_known(GroupId group, Callback<void(Error)>& done) {

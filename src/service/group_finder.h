@@ -39,6 +39,9 @@ class GroupFinder {
   template <class T>
   void refuse(Subject subject, GroupId group, const Status& status, Callback<void(Reply<T>)> done,
               const Position& position = {}) {
+    if (host::is_only_here(status)) {
+      return done({name_others(subject, group, status, position.leader), position});
+    }
     if (status.code() != StatusCode::kNotFound) {
       const std::string_view reason = host::is_leaderless(status) ? kNoLeader : "";
       return done({Error{status.code(), status.message(), {}, reason}, position});
@@ -56,6 +59,8 @@ class GroupFinder {
   NodeId likely_leader(GroupId group) const;
 
  private:
+  /// Adds the members that may serve a request which only the replica here has refused.
+  Error name_others(Subject subject, GroupId group, const Status& why, NodeId leader);
   /// For a group in the registry: asks its members for the leader.
   void refer(GroupId group, Callback<void(Error)> done);
   /// The next step, in which a member may also ask the others whether they have the state.

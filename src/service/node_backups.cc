@@ -123,7 +123,8 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
         return refuse_at_fence(context_, executor_, group, fence, std::move(done));
       }
       if (!reader) {
-        return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
+        return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done),
+                              {{}, {}, leader.node()});
       }
       BackupAnswer answer{context_.controller->view()->cluster(),
                           (*reader)->applied_index(),
@@ -151,7 +152,8 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
                           if (keys.frozen || keys.version == 0) return read(permit);
                           await_locks(context_, std::move(account), group, permit,
                                       std::move(keys.start), std::move(keys.end), std::move(read));
-                        });
+                        },
+                        {.may_forward = true});
 }
 
 }  // namespace multiraft::service

@@ -28,6 +28,8 @@ namespace {
 
 /// How long a read waits for data that is not here yet; the same as in the host.
 constexpr int64_t kReadTimeoutNs = 5 * env::kSecond;
+/// How often a read that waits for an index checks whether the replica has become weak.
+constexpr int64_t kIndexLookNs = 250 * env::kMillisecond;
 /// A worker reads at most this many keys of a range at once; the pool does larger reads.
 constexpr size_t kScanItemsOnWorker = 256;
 constexpr size_t kPageBytesMax = 4 * limits::kMiB;
@@ -151,20 +153,31 @@ void NodeService::await_index(const host::Patience& patience, GroupId group,
                               const ReadOptions& options, const host::ReadPermit& permit,
                               PermitDone done) {
   MR_COVERAGE("service: read waits for its index");
-  std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision_of(group, permit));
-  on(executor_, [this, patience, group, options, feed = std::move(feed),
-                 done = std::move(done)]() mutable {
-    wait_for_index(std::move(feed), kv::Revision(options.min_index.value), executor_,
-                   std::min(context_.clock->now() + kReadTimeoutNs, patience.deadline),
-                   [this, group, options, done = std::move(done)](bool reached) mutable {
-                     if (reached) {
-                       return context_.host->read(group, host::ReadMode::kLocal, std::move(done));
-                     }
-                     host::ReadPermit late;
-                     late.status = Status(StatusCode::kUnavailable,
-                                          "the state of this node did not reach index " +
-                                              to_string(options.min_index) + " in time");
-                     done(std::move(late));
+  const env::MonotonicTime now = context_.clock->now();
+  host::Patience limited = patience;
+  limited.deadline = std::min(now + kReadTimeoutNs, patience.deadline);
+  if (permit.is_weak || now >= limited.deadline) {
+    host::ReadPermit late;
+    late.status = Status(StatusCode::kUnavailable, "the state of this node did not reach index " +
+                                                       to_string(options.min_index) + " in time");
+    if (permit.is_weak) late.status = host::only_here(late.status);
+    late.leader = permit.leader;
+    return done(std::move(late));
+  }
+  auto look = [this, limited, group, options,
+               done = std::move(done)](const host::ReadPermit& later) mutable {
+    if (!later.status || revision_of(group, later).value >= options.min_index.value) {
+      return done(later);
+    }
+    await_index(limited, group, options, later, std::move(done));
+  };
+  on(executor_, [this, group, index = kv::Revision(options.min_index.value),
+                 until = std::min(now + kIndexLookNs, limited.deadline),
+                 feed = context_.watch_feed->open(group, revision_of(group, permit)),
+                 look = std::move(look)]() mutable {
+    wait_for_index(std::move(feed), index, executor_, until,
+                   [this, group, look = std::move(look)](bool) mutable {
+                     context_.host->read(group, host::ReadMode::kLocal, std::move(look));
                    });
   });
 }

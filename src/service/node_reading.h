@@ -60,7 +60,7 @@ void NodeService::refuse_read(GroupId group, const ReadOptions& options,
   if (status.code() == StatusCode::kConflict && is_range_group(group)) {
     return refuse_moved(group, position, std::move(done));
   }
-  if (status.code() == StatusCode::kUnavailable &&
+  if (status.code() == StatusCode::kUnavailable && !host::is_only_here(status) &&
       (options.staleness_ns_max || options.min_index)) {
     return reply_on(executor_, std::move(done),
                     {Error{status.code(), status.message(), {}, "too_stale"}, position});

@@ -154,15 +154,17 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
     };
   }
   const Position position{permit.term, LogIndex(revision.value), permit.leader.node()};
-  on(executor_, [this, group, position, request = std::move(request), feed = std::move(feed),
-                 wake = std::move(wake), done = std::move(done)]() mutable {
+  const uint64_t weakenings = feed ? feed->weakenings() : 0;
+  on(executor_, [this, group, position, weakenings, request = std::move(request),
+                 feed = std::move(feed), wake = std::move(wake), done = std::move(done)]() mutable {
     if (!feed) return done({WatchAnswer(), position});
     const auto probe = std::make_shared<ContactProbe>(*context_.host, group, executor_,
                                                       *context_.clock, std::move(wake));
     const bool starts_now = !request.from;
     const std::function<bool()> has_its_keys = std::move(request.is_whole);
-    request.is_whole = [probe, has_its_keys] {
-      return probe->is_in_contact() && (!has_its_keys || has_its_keys());
+    request.is_whole = [probe, has_its_keys, weakenings, &changes = *feed] {
+      return changes.weakenings() == weakenings && probe->is_in_contact() &&
+             (!has_its_keys || has_its_keys());
     };
     WatchAnswer started{Watch::start(std::move(feed), std::move(request), executor_,
                                      *context_.clock, [probe] { probe->wake(); })};

@@ -48,22 +48,6 @@ SharedBytes with_retention(const NodeServiceContext& context, GroupId group, Sha
   return stamp == *given ? std::move(command) : kv::with_stamp(command, stamp);
 }
 
-/// A stopping node proposes nothing, but its transactions hold locks until their last step. The
-/// router forwards a step whose refusal names other members.
-Callback<void(Reply<WriteAnswer>)> naming_others_if_stopping(
-    const Service& service, const NodeServiceContext& context, GroupId range,
-    Callback<void(Reply<WriteAnswer>)> done) {
-  return [&service, &context, range, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-    Error* const error = std::get_if<Error>(&reply.result);
-    if (error && error->code == StatusCode::kUnavailable && error->reason.empty() &&
-        context.draining) {
-      error->members = service.members_of(range);
-      std::erase_if(error->members, [&](const auto& each) { return each.node == context.node; });
-    }
-    done(std::move(reply));
-  };
-}
-
 }  // namespace
 
 void NodeService::write(const Caller& caller, GroupId group, SharedBytes command,
@@ -118,7 +102,6 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return context_.refresh_registry(executor_, std::move(load));
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
-  if (step) done = naming_others_if_stopping(*this, context_, group, std::move(done));
   if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock ||
       (caller.reservation != 0 && is_range_group(group))) {
     return write_in_turn(caller.account, group, std::move(command), std::move(done),

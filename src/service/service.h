@@ -73,6 +73,9 @@ inline constexpr std::string_view kAtLeader = "at_leader";
 /// With kUnavailable: the group has had no leader for as long as the caller lets a request wait for
 /// one. Nothing was applied. Clients do not see this reason.
 inline constexpr std::string_view kNoLeader = "no_leader";
+/// With kUnavailable: the replica here cannot serve the request, but Error::members may. Nothing
+/// was applied. Clients do not see this reason.
+inline constexpr std::string_view kWeakReplica = "weak_replica";
 
 /// With kNotFound: the snapshot has expired, was released, or was dropped to free its space.
 inline constexpr std::string_view kSnapshotExpired = "snapshot_expired";

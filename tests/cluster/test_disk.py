@@ -82,7 +82,7 @@ def check_full_and_healing(cluster, full):
 
 
 @needs_root
-def test_Node_WithASmallDiskFilledUp_RefusesAndRecoversAfterDeletes(new_cluster):
+def test_Node_WithASmallDiskFilledUp_KeepsServing_AndCatchesUpOnALargerOne(new_cluster):
     cluster = new_cluster()
     first = cluster.add(1)
     cluster.add(2, join=first)
@@ -96,12 +96,22 @@ def test_Node_WithASmallDiskFilledUp_RefusesAndRecoversAfterDeletes(new_cluster)
         # 11.5 MiB of log and hardly any state: the next segment begins while the disk fills up.
         for _ in range(46):
             eventually(lambda: full.put(1, "same", "x" * 256 * 1024).status == 204, "a write")
-        check_full_and_healing(cluster, full)
+        # Together they are larger than the disk.
+        keys = [f"big-{i}" for i in range(1000)]
+        for key in keys:
+            full.write(1, key, value_of(key))
+        assert "Delete keys" in full.request("GET", "/readyz?verbose").text()
+        for key in (keys[0], keys[-1]):
+            assert full.get(1, key).text() == value_of(key) + "\n"
+        assert full.delete(1, keys[0]).status == 204
+        subprocess.run(["mount", "-o", "remount,size=1g", str(full.state_dir)], check=True)
+        full.write(1, "again", "small")
+        own_copy = "/v1/groups/1/kv/again?consistency=local"
+        eventually(lambda: full.request("GET", own_copy).text() == "small", "it has caught up", 120)
         for node in cluster:
             node.kill()
 
 
-@pytest.mark.long
 @needs_root
 def test_Cluster_WithSmallDisksOnly_RefusesAndRecoversAfterDeletes(new_cluster):
     cluster = new_cluster()
@@ -157,8 +167,8 @@ def test_Leader_WhoseDiskRunsOutOfInodes_HandsOverAndHealsByItself(new_cluster):
             eventually(lambda i=i: put(f"key-{i}"), "writes go on through a healthy member")
         leader = cluster.leader()
         assert leader is not first, "another member leads"
-        refused = first.put(1, "grows", value)
-        assert refused.status == 507 and "inodes" in refused.json()["detail"], refused
+        assert "inodes" in first.request("GET", "/readyz?verbose").text()
+        assert first.put(1, "grows", value).status == 204
         for filler in fillers:
             filler.unlink()
         eventually(lambda: first.put(1, "after", "small").status == 204, "takes writes again")

@@ -107,11 +107,10 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         for number, node in enumerate(others):
             write_until_taken(node, f"during-{number}", "2")
         check_stalled(old)
-        # Writes pass through it; reads do not show the past.
+        # Writes and reads pass through it.
         write_until_taken(old, "through", "3")
         answer = old.get(1, "during-0")
-        assert answer.status == 503, answer
-        assert f"disk of node {old.id} does not respond" in answer.json()["detail"]
+        assert (answer.status, answer.text()) == (200, "2\n"), answer
         assert others[0].read(1, "through").text() == "3\n"
 
         disks[old.id].thaw()

@@ -137,29 +137,28 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
         neighbour.call("kv/deleterange", EVERYTHING)
 
         ballast.unlink()
-        eventually(lambda: has_count(store, 3, 0), "node 3 continues", 120)
+        eventually(lambda: is_serving(store, full), "node 3 continues", 120)
+        eventually(lambda: has_count(store, 3, 0), "node 3 has no keys", 120)
         assert peak_mib(full) - before < 200
         full.kill()
 
 
 @pytest.mark.long
-def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
+def test_FollowerThatWaits_EndsItsWatches_AndRelaysItsClients(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
     _, full = add_three_nodes(cluster)
     with small_disk(full.state_dir, mib=DISK_MIB):
         cluster.start_added()
         store = Store.create(cluster)
         fill_with_noise(store, full)
-        store.put("d", "kept")
         with watch_that_needs_a_leader(store, full) as watch:
             ballast = block(store, full)
-            assert b"no leader" in watch.readline()
-        assert not is_serving(store, full)
+            assert b"connect again" in watch.readline()
+        eventually(lambda: not is_serving(store, full), "node 3 stops serving")
 
-        status, response = store.post("kv/deleterange", {"key": b64("d")}, 3)
-        assert (status, response["message"]) == (503, "etcdserver: no leader")
         wait_for_deletion(store)
-        assert store.get("d") == b"kept"
+        store.put("d", "relayed", 3)
+        assert store.get("d") == b"relayed"
 
         ballast.unlink()
         eventually(lambda: is_serving(store, full), "node 3 continues", 120)
@@ -198,7 +197,7 @@ def test_FollowerWithoutSpaceForASnapshot_StopsServing(new_cluster):
         eventually(lambda: not is_serving(store, full), "node 3 stops serving")
         with Events(full, "?key=w") as events:
             first.put(1, "w", "new")
-            assert events.status == 503 or events.take()[0].kind == "put"
+            assert events.take()[0].kind == "put"
 
         for ballast in ballasts:
             ballast.unlink()

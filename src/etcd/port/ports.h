@@ -70,10 +70,11 @@ class Ports {
 
   /// All stores of the cluster. Opens, changes and closes ports soon. Any thread.
   virtual void set_stores(std::vector<PortSettings> stores) = 0;
-  /// From now on `service` serves the calls of this store; if it is null or leaving, they are
+  /// From now on `service` serves the calls of this store; if it is null or hands over, they are
   /// relayed. Connections that take the other path are drained. Those of a former service are
   /// closed, so that neither it nor its handlers are called after this returns. Call it again when
-  /// Service::is_leaving() changes. On the group's worker, before or after set_stores().
+  /// Service::hands_over() or is_starting() changes. On the group's worker, before or after
+  /// set_stores().
   virtual void set_service(GroupId group, grpc::Service* service) = 0;
   /// Stops listening, and waits up to 3 s until the running calls have their responses. Not on a
   /// worker.

@@ -17,7 +17,7 @@ constexpr int64_t kListenAgainNs = env::kSecond;
 /// For the first bytes of a connection, and for one that is refused.
 constexpr int64_t kArrivalNs = 10 * env::kSecond;
 /// A new port is often open before its replica. Connections that were relayed meanwhile would be
-/// closed a moment later.
+/// closed a moment later, and those that a replica far behind has accepted would time out.
 constexpr int64_t kReplicaWaitNs = 2 * env::kSecond;
 constexpr int64_t kForeverNs = INT64_MAX / 2;
 constexpr int64_t kRelayConnectNs = 2 * env::kSecond;
@@ -84,7 +84,7 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
   }
   rate_limit_.set_service(service);
   rate_limit_.set_rate(settings_.requests_per_s);
-  if (service == nullptr) {
+  if (service == nullptr || service->is_starting()) {
     wait_timer_ = executor_.run_at(shared_state_.env.clock().now() + kReplicaWaitNs,
                                    [this] { end_waiting(); });
   }
@@ -114,16 +114,16 @@ void StorePort::set_service(grpc::Service* service) {
   rate_limit_.set_service(service);
   if (service == nullptr) return;
   drain_clients(hands_over() ? Kind::kLocal : Kind::kRelayed, kMoveDrainNs);
-  if (wait_timer_ == 0) return;
+  if (wait_timer_ == 0 || service->is_starting()) return;
   // Not from within: the caller may not be ready for calls yet.
   executor_.cancel(wait_timer_);
   wait_timer_ = executor_.run_at(shared_state_.env.clock().now(), [this] { end_waiting(); });
 }
 
-/// A replica that is being removed would not learn the outcome of its last writes, so its clients
-/// move to the other members first.
+/// A replica answers a write only when it has applied it. So one that is behind, or is being
+/// removed, passes its clients on to the other members.
 bool StorePort::hands_over() const {
-  return service_->is_leaving() && !shared_state_.options.relay_hosts(settings_.group).empty();
+  return service_->hands_over() && !shared_state_.options.relay_hosts(settings_.group).empty();
 }
 
 void StorePort::drain(std::shared_ptr<void> token) {
@@ -262,7 +262,7 @@ void StorePort::classify(uint64_t id) {
   const bool is_admitted = tenant_ ? peer.is_store_client || (peer.is_node && arrival.is_marked)
                                    : closed_because_.empty();
   if (!is_admitted) return refuse(take_arrival(id), tenant_ ? kNeedsTlsText : closed_because_);
-  if (service_ != nullptr) {
+  if (service_ != nullptr && (wait_timer_ == 0 || !service_->is_starting())) {
     return !arrival.is_marked && hands_over() ? relay(take_arrival(id)) : serve(take_arrival(id));
   }
   arrival.is_waiting = wait_timer_ != 0;

@@ -139,6 +139,22 @@ void Store::set_stalled(bool is_stalled) {
   leader_tasks_.look();
 }
 
+void Store::set_weak(bool is_weak) {
+  // Each change moves all connections and restarts their watches, so it must not happen often.
+  constexpr uint8_t kStrongLooks = 3;
+  const bool handed_over = hands_over();
+  if (is_weak) {
+    strong_looks_missing_ = kStrongLooks;
+  } else if (strong_looks_missing_ > 0) {
+    --strong_looks_missing_;
+  }
+  if (hands_over() != handed_over) tell_port();
+}
+
+void Store::tell_port() {
+  if (context_.options.on_service && !is_closed()) context_.options.on_service(group_, this);
+}
+
 void Store::look_at_contact() {
   if (leader_ && !status_.is_stalled) {
     is_cut_off_ = false;
@@ -206,6 +222,7 @@ void Store::check_local_log() {
 void Store::on_caught_up() {
   has_caught_up_ = true;
   after_change();
+  tell_port();
 }
 
 void Store::on_replaced() {

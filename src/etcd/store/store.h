@@ -46,7 +46,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
 
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
   bool is_serving() const override { return is_ready() && !is_cut_off_; }
-  bool is_leaving() const override { return is_leaving_; }
+  bool hands_over() const override { return is_leaving_ || strong_looks_missing_ > 0; }
+  bool is_starting() const override { return !has_caught_up_ && !hands_over(); }
   void on_rate_limited() override;
 
   // -- For the owner.
@@ -58,6 +59,10 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_leadership(ReplicaId leader, Term term);
   /// A replica that is stalled applies nothing, so it is treated as having no leader.
   void set_stalled(bool is_stalled);
+  /// See host::ReadPermit::is_weak. Call it regularly, because the clients return only after the
+  /// replica has kept up for some calls.
+  void set_weak(bool is_weak);
+  bool is_leaving() const { return is_leaving_; }
   void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
   kv::StoreInterest interest() const;
   /// Only keeps the effects, because the host must not be called during a commit.
@@ -122,6 +127,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void catch_up();
   void check_local_log();
   void on_caught_up();
+  void tell_port();
   void unpark();
   void count_leases(size_t leases);
   void look_at_contact();
@@ -138,6 +144,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   bool is_cut_off_ = false;  ///< Without a leader for an election timeout.
   bool has_caught_up_ = false;
   bool is_leaving_ = false;
+  uint8_t strong_looks_missing_ = 0;  ///< Until a replica that was weak takes its clients back.
   uint64_t loads_ = 0;
   bool has_applied_since_load_ = false;
   std::vector<mvcc::Applied> committed_;

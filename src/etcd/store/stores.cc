@@ -71,6 +71,10 @@ class NodeStores final : public Stores, private mvcc::Machine {
     if (WorkerStores* const stores = stores_of(group)) stores->on_applied(group);
   }
 
+  void on_weak(GroupId group) override {
+    if (WorkerStores* const stores = stores_of(group)) stores->on_weak(group);
+  }
+
   grpc::Service* service_of(GroupId group) override { return find(group); }
 
   StoresStats stats() const override;

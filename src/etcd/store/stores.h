@@ -35,7 +35,7 @@ using RegistrySource = std::function<std::shared_ptr<const registry::RegistryVie
 
 struct StoresOptions {
   /// A replica begins to take calls, or (null) is about to go. It is called again whenever
-  /// Service::is_leaving() changes. On the group's worker.
+  /// Service::hands_over() or is_starting() changes. On the group's worker.
   std::function<void(GroupId, grpc::Service*)> on_service;
   /// At the start, and whenever the record of any store has changed. On the worker of group 0.
   std::function<void(const std::shared_ptr<const registry::RegistryView>&)> on_registry;
@@ -117,6 +117,7 @@ class Stores {
   // -- Events of the host, as in host::HostListener. Also before start() and after stop().
   virtual void on_leadership(GroupId group, ReplicaId leader, Term term) = 0;
   virtual void on_applied(GroupId group) = 0;
+  virtual void on_weak(GroupId group) = 0;
 
   /// What on_service() was last given; null if the store has no state here. On the group's worker,
   /// and valid until the end of the task.

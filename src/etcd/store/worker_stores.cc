@@ -104,6 +104,7 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
   slot.store->set_stalled(is_stalled_);
   slot.store->load();
   if (context_.options.on_service) context_.options.on_service(group, slot.store.get());
+  slot.store->set_weak(permit.is_weak);
   update_leaving(*slot.store);
 }
 
@@ -141,6 +142,7 @@ void WorkerStores::look() {
 void WorkerStores::update_stalled(Store& store) {
   auto update = [this, &store](const Result<host::ReplicaStatus>& status) {
     store.set_stalled(is_stalled_ || (status && status->is_stuck));
+    store.set_weak(status && status->is_weak);
   };
   context_.host.status(store.group(), context_.executor, if_alive(store.lifetime(), update));
 }
@@ -160,6 +162,13 @@ void WorkerStores::on_applied(GroupId group) {
   if (found == slots_.end()) return;
   Slot& slot = found->second;
   slot.store ? slot.store->on_applied() : open(group, slot);
+}
+
+void WorkerStores::on_weak(GroupId group) {
+  Store* const store = find(group);
+  if (store == nullptr) return;
+  // This ends calls, which must not happen while the host is processing the replica.
+  context_.executor.post(if_alive(store->lifetime(), [store] { store->set_weak(true); }));
 }
 
 void WorkerStores::on_replaced(GroupId group) {

@@ -28,6 +28,7 @@ class WorkerStores {
 
   void on_leadership(GroupId group, ReplicaId leader, Term term);
   void on_applied(GroupId group);
+  void on_weak(GroupId group);
   void on_replaced(GroupId group);
   /// The group's state machine is gone. Another one may follow, after a takeover.
   void on_closed(GroupId group);

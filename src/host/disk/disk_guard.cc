@@ -229,11 +229,7 @@ Status DiskGuard::check_headroom() const {
 }
 
 Status DiskGuard::no_space_status() const {
-  return Status(
-      StatusCode::kNoSpace,
-      describe() +
-          ". Delete keys, compact etcd stores, or free disk space; no restart is needed. Reads, " +
-          "deletes and membership changes still work");
+  return {StatusCode::kNoSpace, describe() + std::string(kNoSpaceAdvice)};
 }
 
 }  // namespace multiraft::host

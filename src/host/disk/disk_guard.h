@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "env/env.h"
 #include "host/disk/disk_budgets.h"
@@ -21,6 +22,11 @@
 #include "multiraft/types.h"
 
 namespace multiraft::host {
+
+/// Ends the error for a write that is refused for lack of space.
+inline constexpr std::string_view kNoSpaceAdvice =
+    ". Delete keys, compact etcd stores, or free disk space; no restart is needed. Reads, deletes "
+    "and membership changes still work";
 
 enum class DiskState : uint8_t {
   kOk,

@@ -42,6 +42,7 @@ ReplicaStatus Replica::status() const {
   status.log_bytes = log_.bytes();
   status.change_pending = core_->pending_conf_change();
   status.is_stuck = is_stuck();
+  status.is_weak = is_weak();
   status.stopped = stop_.why.message();
   status.is_installing = install_.under_way();
   return status;
@@ -104,7 +105,8 @@ bool Replica::transfer_leadership_away() {
   for (const raft::MemberProgress& member : status.members) {
     if (member.learner || member.id == replica()) continue;
     const NodeId node = member.id.node();
-    const bool is_drained = services_.options().is_drained(node);
+    // A member without disk space would pass the leadership on, as a drained one does.
+    const bool is_drained = services_.options().is_drained(node) || has_low_disk(member.id);
     has_willing |= !is_drained && services_.is_connected(node);
     const raft::MemberProgress*& rival = is_drained ? best_drained : best;
     if (member.recent_active && is_better_successor(id(), member, rival)) rival = &member;
@@ -147,6 +149,7 @@ void Replica::step(raft::Message message) {
   if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
       term == core_->term()) {
     contact_.heard(services_.now(), committed, readable_index());
+    lag_.announced(services_.now(), committed, readable_index());
     contact_.note_received(services_.now(), committed, core_->commit_index());
   }
   // Other errors are messages that do not concern this replica, for example from a member that it
@@ -164,7 +167,9 @@ void Replica::tick() {
   const bool stalled = this->stalled();
   // While the disk hangs its own vote does not become durable, so it could not win.
   core_->set_electable(!stalled && !stopped());
+  tick_weakness();
   if (stalled) handle_disk_stall();
+  hand_over_for_space();
   core_->tick();
   tick_pace();
   writes_.shrink();
@@ -206,7 +211,7 @@ void Replica::handle_disk_stall() {
   if (!stall_lasts()) return;
   const std::string why = stall_status().message();
   // These reads wait for entries that cannot be applied before they are durable here.
-  fail_reads(reads_.take_waiting(), Status(StatusCode::kUnavailable, why));
+  fail_reads(reads_.take_waiting(), only_here({StatusCode::kUnavailable, why}));
   writes_.give_up_proposed(why);
   writes_.give_up_applied(why);
 }

@@ -16,6 +16,7 @@
 #include "host/replica/apply_pace.h"
 #include "host/replica/apply_queue.h"
 #include "host/replica/core_log.h"
+#include "host/replica/lag_gauge.h"
 #include "host/replica/leader_contact.h"
 #include "host/replica/read_queue.h"
 #include "host/replica/replica_context.h"
@@ -90,6 +91,8 @@ class Replica {
   bool leader_silent();
   /// The rank of this replica among those that may succeed a leader on node `gone`, if it may.
   std::optional<size_t> rank_as_heir(NodeId gone) const;
+  /// True if it knows a leader other than itself.
+  bool follows() const;
   /// True if its leader is on that node, or if it leads a member there.
   bool relies_on(NodeId node) const;
   void wake() { core_->wake(); }
@@ -291,6 +294,22 @@ class Replica {
   void expire_impatient_at(env::MonotonicTime time);
   void expire_impatient();
 
+  // -- Leaving clients to other members (replica_weakness.cc).
+  bool lags_by(int64_t ns) const;
+  /// True if the leader would serve a read much sooner.
+  bool is_behind() const;
+  bool is_weak() const;
+  Status behind_status() const;
+  void tick_weakness();
+  void announce_weakness(bool is_weak);
+  bool has_low_disk(ReplicaId member) const;
+  /// kNoSpace unless a majority of the voters has disk space.
+  Status check_space_of_voters() const;
+  void hand_over_for_space();
+  /// Removes the waiting writes for which there is no space. Returns those that wait for another
+  /// leader, and refuses the others.
+  std::vector<PendingWrite> take_growing_without_space();
+
   void handle_disk_stall();
   bool only_voter() const;
   /// True if the log may be cut now.
@@ -326,6 +345,7 @@ class Replica {
     uint32_t leaders = 0;
     bool commit_soon = false;  ///< The members will soon hear the new commit index.
     bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
+    bool is_weak = false;
   };
   Announced announced_;
   /// Since when it has known no leader. A replica that has just started is given time to learn of
@@ -346,6 +366,14 @@ class Replica {
   };
   CommitWait commit_wait_;
   LeaderContact contact_;
+  LagGauge lag_;
+  /// Set while it leads although its disk is nearly full.
+  struct SpaceHandOver {
+    Term term;
+    env::MonotonicTime since;
+    env::MonotonicTime next_attempt;
+  };
+  std::optional<SpaceHandOver> space_hand_over_;
   LogIndex leader_commit_;  ///< The highest commit index that a leader has sent.
 
   AppendTracker appends_;

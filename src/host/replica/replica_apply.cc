@@ -200,7 +200,7 @@ void Replica::finish_apply() {
 // -- Reads.
 
 void Replica::read(ReadMode mode, PendingRead read) {
-  if (stopped()) return fail_read(std::move(read), stop_.why);
+  if (stopped()) return fail_read(std::move(read), only_here(stop_.why));
   // The core has a snapshot's configuration before the state machine has its data. A local read
   // would not wait for the data.
   const bool would_see_no_state = mode == ReadMode::kLocal && install_.under_way() &&
@@ -223,6 +223,7 @@ void Replica::read(ReadMode mode, PendingRead read) {
     serve(std::move(read));
     return;
   }
+  if (read.patience.may_forward && is_behind()) return fail_read(std::move(read), behind_status());
   auto ticket = services_.admission().admit_read(account_);
   if (!ticket) return fail_read(std::move(read), ticket.status());
   read.ticket = std::move(*ticket);
@@ -246,6 +247,7 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   if (const auto asked_at = reads_.started(state.id)) {
     contact_.heard(*asked_at, state.index, readable_index());
   }
+  lag_.announced(services_.now(), state.index, readable_index());
   std::vector<PendingRead> reads = reads_.confirmed(state.id);
   if (reads.empty()) return;
   if (reads_.gathering()) services_.activate(*this);
@@ -255,7 +257,7 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   if (is_settled && state.index <= state_machine_->applied_index()) {
     for (PendingRead& read : reads) serve(std::move(read));
   } else if (stall_lasts()) {
-    fail_reads(std::move(reads), Status(StatusCode::kUnavailable, stall_status().message()));
+    fail_reads(std::move(reads), only_here({StatusCode::kUnavailable, stall_status().message()}));
   } else {
     reads_.wait_for(state.index, std::move(reads));
   }
@@ -278,6 +280,7 @@ void Replica::end_commit_wait() {
 
 void Replica::serve_reads() {
   if (install_.under_way()) return;  // finish_install() serves them.
+  if (lag_.is_reached_at(state_machine_->applied_index())) lag_.reached(services_.now());
   if (state_machine_->applied_index() >= commit_wait_.index) end_commit_wait();
   for (PendingRead& read : reads_.take_ready(state_machine_->applied_index())) {
     serve(std::move(read));
@@ -292,6 +295,7 @@ void Replica::serve(PendingRead read) {
   permit.term = core_->term();
   permit.leader = core_->leader();
   permit.is_stuck = is_stuck();
+  permit.is_weak = announced_.is_weak && is_weak();
   read.done(permit);
 }
 

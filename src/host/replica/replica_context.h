@@ -24,6 +24,8 @@ class ReplicaContext {
   virtual ~ReplicaContext() = default;
   /// The disk is nearly full: logs are compacted as far as possible.
   virtual bool disk_low() const = 0;
+  /// The error for clients while disk_low() holds.
+  virtual Status no_space_status() const = 0;
   /// A log write has been running for an election timeout, so nothing becomes durable at
   /// present.
   virtual bool disk_stalled() const = 0;

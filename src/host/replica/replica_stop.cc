@@ -23,7 +23,8 @@ void Replica::stop_taking_part(ReplicaId from, raft::MessageType type, const Sta
   services_.note_stopped(*this);
   core_->set_electable(false);
   core_->step_down();
-  fail_all(stop_.why);
+  announce_weakness(true);
+  fail_all(only_here(stop_.why));
 }
 
 void Replica::stop_before(const raft::Entry& entry, const Status& why) {
@@ -44,7 +45,8 @@ void Replica::stop_before(const raft::Entry& entry, const Status& why) {
   to_apply_.clear();
   core_->set_electable(false);
   core_->hold_applying(true);
-  fail_waiting(stop_.why);
+  announce_weakness(true);
+  fail_waiting(only_here(stop_.why));
   if (core_->role() != raft::Role::kLeader) return;
   if (only_voter()) {
     core_->step_down();

@@ -77,8 +77,9 @@ void Replica::applied_at_leader(const WriteResult& result) {
 bool Replica::refuse_if_stopped(PendingWrite& write) {
   if (!stopped()) return false;
   // The node that forwarded the write may find another one that can serve it.
-  write.done(WriteResult::failure(
-      write.forwarded ? Status(StatusCode::kNotLeader, stop_.why.message()) : stop_.why));
+  write.done(WriteResult::failure(write.forwarded
+                                      ? Status(StatusCode::kNotLeader, stop_.why.message())
+                                      : only_here(stop_.why)));
   return true;
 }
 
@@ -136,7 +137,7 @@ void Replica::propose_gathered() {
             WriteResult::failure(Status(StatusCode::kNotLeader, "this replica does not lead")));
       } else if (is_blocked()) {
         // The leader would apply it, but a caller that awaits the local result would time out.
-        write.done(WriteResult::failure(stall_status(), leader));
+        write.done(WriteResult::failure(only_here(stall_status()), leader));
       } else {
         services_.forward(id(), leader.node(), std::move(write));
       }
@@ -170,8 +171,10 @@ void Replica::propose_gathered() {
   };
   // All of them wait, to keep their order. tick() comes back here.
   if (!options.knows_time() && std::ranges::any_of(writes_.all_waiting(), takes_time)) return;
+  std::vector<PendingWrite> growing = take_growing_without_space();
   std::vector<PendingWrite> gated = take_gated();
   std::vector<PendingWrite> writes = take_proposals();
+  for (PendingWrite& write : growing) writes_.add(std::move(write));
   for (PendingWrite& write : gated) writes_.add(std::move(write));
   if (writes.empty()) return;
   std::vector<raft::Payload> payloads;

@@ -97,6 +97,7 @@ class FakeServices final : public ReplicaContext {
       : env_(env), executor_(executor), options_(options), listener_(listener) {}
 
   bool disk_low() const override { return low; }
+  Status no_space_status() const override { return {StatusCode::kNoSpace, "the disk is full"}; }
   bool disk_stalled() const override { return false; }
   bool disk_stall_is_long() const override { return false; }
   std::string disk_stall_message() const override { return {}; }

@@ -81,6 +81,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
   size_t transfer_leadership_away();
+  /// True if the replica here knows a leader on another node.
+  bool follows(GroupId group) const;
   void ask(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
            int64_t timeout_ns, Callback<void(Result<CallPayload>)> done);
   /// The counters of this worker, without those of the transport.
@@ -129,6 +131,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   // -- ReplicaContext
   bool disk_low() const override { return node_.disk->low(); }
+  Status no_space_status() const override { return node_.disk->no_space_status(); }
   bool disk_stalled() const override { return disk_.stalled(); }
   bool disk_stall_is_long() const override { return disk_.stall_is_long(); }
   std::string disk_stall_message() const override { return disk_.message(*log_, now()); }

@@ -166,11 +166,6 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
     return answer(WriteResult::failure(
         Status(StatusCode::kUnavailable, "the command failed its checksum on arrival")));
   }
-  if (node_.disk->low() && options().increases_state_size &&
-      options().increases_state_size(id, request.payload.view())) {
-    MR_COVERAGE("forwarded write refused over a full disk");
-    return answer(WriteResult::failure(node_.disk->no_space_status()));
-  }
   ++counts_.sums.writes;
   PendingWrite write;
   write.command = std::move(request.payload);

@@ -13,8 +13,8 @@ constexpr int64_t kDoubtfulLookNs = 500 * env::kMillisecond;
 }  // namespace
 
 bool is_in_contact(const host::NodeHost& host, const host::ReadPermit& permit) {
-  return permit.status && permit.leader && !permit.is_stuck && !host.disk_stalled_ns() &&
-         !host.engine_stalled_ns();
+  return permit.status && permit.leader && !permit.is_stuck && !permit.is_weak &&
+         !host.disk_stalled_ns() && !host.engine_stalled_ns();
 }
 
 Error out_of_contact(GroupId group) {

@@ -114,6 +114,11 @@ void GroupFeed::close() {
   notify();
 }
 
+void GroupFeed::note_weak() {
+  weakenings_.fetch_add(1);
+  notify();
+}
+
 void GroupFeed::notify() {
   // Any watch that started to listen before it read the history is counted here, because both sides
   // have held the history's mutex in between.
@@ -126,6 +131,10 @@ std::shared_ptr<GroupFeed> WatchDispatcher::find(GroupId group) const {
   const MutexLock lock(mutex_);
   const auto it = feeds_.find(group);
   return it == feeds_.end() ? nullptr : it->second;
+}
+
+void WatchDispatcher::on_weak(GroupId group) {
+  if (const std::shared_ptr<GroupFeed> feed = find(group)) feed->note_weak();
 }
 
 bool WatchDispatcher::has_changes(GroupId group) const {

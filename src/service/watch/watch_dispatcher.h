@@ -62,6 +62,10 @@ class GroupFeed {
   /// True once a key has changed, even if the history has dropped that change.
   bool has_changes() const { return has_changes_.load(std::memory_order_relaxed); }
   void note_changes() { has_changes_.store(true, std::memory_order_relaxed); }
+  /// How often the replica has become weak. A watch ends when this changes, and continues on
+  /// another member.
+  uint64_t weakenings() const { return weakenings_.load(); }
+  void note_weak();
   /// Notifies the listeners. Very cheap if there are none.
   void notify();
 
@@ -85,6 +89,7 @@ class GroupFeed {
   std::atomic<bool> closed_{false};
   std::atomic<bool> has_changes_{false};
   std::atomic<size_t> listeners_{0};
+  std::atomic<uint64_t> weakenings_{0};
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
   std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first.
@@ -115,6 +120,9 @@ class WatchDispatcher final : public kv::ChangeObserver {
   void absorbed(GroupId group, kv::Revision after, GroupId other, const kv::RangeDescriptor& frozen,
                 kv::Revision at) override;
   void closed(GroupId group) override;
+
+  /// See host::HostListener::on_weak().
+  void on_weak(GroupId group);
 
   /// Must be called on the thread of the group's worker, with the state at `applied`.
   std::shared_ptr<GroupFeed> open(GroupId group, kv::Revision applied);
