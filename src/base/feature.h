@@ -80,6 +80,7 @@ enum class Feature : uint32_t {
   kGroupFloors = 7,          ///< A group that reuses a number starts above the earlier revisions.
   kRestoredPorts = 7,        ///< A restore brings back the former ports of stores.
   kStoreRequestLimits = 7,   ///< Each store limits its transactions and requests by own settings.
+  kKeptResults = 7,          ///< Moves of ranges do not displace the result of a node's removal.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -116,7 +116,9 @@ class OperationTable {
   bool brings_voters_together(GroupId group) const;
 
   /// Adds an operation, which must have the highest id, or replaces the record of an existing one.
-  void put(OperationRecord record);
+  /// With `spares_nodes`, the newest ended removals and drains are not forgotten, up to a tenth of
+  /// kEndedMax.
+  void put(OperationRecord record, bool spares_nodes = false);
 
  private:
   std::shared_ptr<const Records> records_ = std::make_shared<const Records>();

@@ -81,7 +81,7 @@ bool OperationTable::brings_voters_together(GroupId group) const {
          }) != nullptr;
 }
 
-void OperationTable::put(OperationRecord record) {
+void OperationTable::put(OperationRecord record, bool spares_nodes) {
   Records records = *records_;
   const OperationId id = record.id;
   auto shared = std::make_shared<const OperationRecord>(std::move(record));
@@ -94,10 +94,23 @@ void OperationTable::put(OperationRecord record) {
     records.insert(records.begin() + static_cast<std::ptrdiff_t>(at), std::move(shared));
   }
   running_ += records[at]->is_running() ? 1 : 0;
-  if (records.size() - running_ > limit_of("ended operations", kEndedMax, 2)) {
-    const auto oldest = std::find_if(records.begin(), records.end(),
-                                     [](const auto& each) { return !each->is_running(); });
-    records.erase(oldest);
+  const size_t ended_max = limit_of("ended operations", kEndedMax, 2);
+  if (records.size() - running_ > ended_max) {
+    // A removal is older than the thousands of moves that it causes. Unless it is spared, it is
+    // forgotten in the moment in which it ends.
+    size_t spared_left = spares_nodes ? ended_max / 10 : 0;
+    size_t oldest = 0;
+    for (size_t i = records.size(); i-- > 0;) {
+      if (records[i]->is_running()) continue;
+      const bool is_about_node = records[i]->kind == OperationKind::kRemoveNode ||
+                                 records[i]->kind == OperationKind::kDrainNode;
+      if (is_about_node && spared_left > 0) {
+        --spared_left;
+      } else {
+        oldest = i;
+      }
+    }
+    records.erase(records.begin() + static_cast<std::ptrdiff_t>(oldest));
   }
   records_ = std::make_shared<const Records>(std::move(records));
 }

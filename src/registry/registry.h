@@ -143,6 +143,7 @@ class Registry {
   FormerKeys keys_of_lost_nodes() const;
   /// Erases the records of a node and of its keys.
   void erase_node(NodeId node, FormerKeys former);
+  void put_operation(OperationRecord operation);
   /// Makes `table` that of the registry, and decides its pending revocations if that is possible.
   RegistryOutcome store_keys(KeyTable table);
 

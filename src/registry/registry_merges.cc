@@ -133,7 +133,7 @@ void Registry::follow_merge(OperationRecord operation) {
   });
   if (ended > 0) {
     operation.steps_left = static_cast<uint32_t>(std::max<size_t>(operation.left.size(), 1));
-    edit().operations_.put(operation);
+    put_operation(operation);
   }
   const GroupRecord* left = live_range(*view_, operation.group);
   if (!left || !left->range->merge || left->range->merge->left != left->id) {
@@ -165,7 +165,7 @@ RegistryOutcome Registry::run(const MergeDecided& c) {
     if (const auto* running = view_->operations().of_group(OperationKind::kMergeRanges, c.left)) {
       OperationRecord next = *running;
       next.detail = c.why;
-      edit().operations_.put(std::move(next));
+      put_operation(std::move(next));
     }
     return done();
   }
@@ -267,7 +267,7 @@ void Registry::end_merge(const MergeRecord& merge, OperationState state, std::st
     } else {
       // A move without an operation would not wait for its new voter, nor could it be cancelled.
       operation.detail = std::move(why);
-      edit().operations_.put(std::move(operation));
+      put_operation(std::move(operation));
     }
   }
   set_merge_phase(ended, std::nullopt);

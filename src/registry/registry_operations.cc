@@ -230,6 +230,11 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
   return outcome;
 }
 
+void Registry::put_operation(OperationRecord operation) {
+  const bool spares_nodes = has_feature(view_->cluster_version(), Feature::kKeptResults);
+  edit().operations_.put(std::move(operation), spares_nodes);
+}
+
 RegistryOutcome Registry::remove_node(const RemoveNode& c) {
   if (!view_->node(c.node)) return not_found(node_text(c.node) + " is not a member of the cluster");
   const OperationTable& operations = view_->operations();
@@ -308,7 +313,7 @@ void Registry::take_over_targets(NodeId node) {
     if (rest.left.empty()) {
       end(std::move(rest), OperationState::kDone, {});
     } else {
-      edit().operations_.put(std::move(rest));
+      put_operation(std::move(rest));
     }
   }
 }
@@ -412,7 +417,7 @@ OperationId Registry::begin(OperationRecord operation) {
     operation.steps_total = operation.steps_left = static_cast<uint32_t>(operation.left.size());
   }
   const OperationId id = operation.id;
-  edit().operations_.put(std::move(operation));
+  put_operation(std::move(operation));
   return id;
 }
 
@@ -421,7 +426,7 @@ void Registry::end(OperationRecord operation, OperationState state, std::string 
   operation.detail = std::move(detail);
   if (state == OperationState::kDone) operation.steps_left = 0;
   operation.left.clear();
-  edit().operations_.put(std::move(operation));
+  put_operation(std::move(operation));
 }
 
 void Registry::follow_operations(std::optional<GroupId> changed) {
@@ -446,7 +451,7 @@ void Registry::follow(const OperationRecord& operation, std::optional<GroupId> c
     if (left == operation.steps_left) return;
     OperationRecord next = operation;
     next.steps_left = static_cast<uint32_t>(left);
-    edit().operations_.put(std::move(next));
+    put_operation(std::move(next));
     return;
   }
   // A large operation may cover thousands of groups: look only at the targets of this
@@ -483,7 +488,7 @@ void Registry::follow(const OperationRecord& operation, std::optional<GroupId> c
     return std::binary_search(reached.begin(), reached.end(), target, by_place);
   });
   next.steps_left = static_cast<uint32_t>(next.left.size());
-  edit().operations_.put(std::move(next));
+  put_operation(std::move(next));
 }
 
 }  // namespace multiraft::registry

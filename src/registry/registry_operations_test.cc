@@ -250,6 +250,21 @@ TEST(RegistryOperations, EndedOnes_AreForgottenOldestFirst) {
   EXPECT_EQ(apply.view().operations().find(first.operation), nullptr);
 }
 
+TEST(RegistryOperations, RemovalThatEndsAfterThousandsOfMoves_KeepsItsResult) {
+  for (const bool spares_nodes : {false, true}) {
+    OperationTable table;
+    OperationRecord removal{.id = OperationId(1), .kind = OperationKind::kRemoveNode};
+    table.put(removal, spares_nodes);
+    for (uint64_t id = 2; id < 2 * OperationTable::kEndedMax; ++id) {
+      table.put({.id = OperationId(id), .state = OperationState::kDone}, spares_nodes);
+    }
+    removal.state = OperationState::kDone;
+    table.put(removal, spares_nodes);
+    EXPECT_EQ(table.all().size(), OperationTable::kEndedMax);
+    EXPECT_EQ(table.find(removal.id) != nullptr, spares_nodes);
+  }
+}
+
 // -- Nodes.
 
 TEST(Registry_RemoveNode, ReplicasGoToTheNodesWithTheFewest) {

@@ -159,7 +159,7 @@ void Registry::replace_targets(OperationId id,
   next.left.clear();
   for (const auto& [place, target] : targets) next.left.push_back(target);
   next.steps_left = static_cast<uint32_t>(next.left.size());
-  edit().operations_.put(std::move(next));
+  put_operation(std::move(next));
 }
 
 void Registry::fail_changes_towards(NodeId node) {
