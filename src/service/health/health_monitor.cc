@@ -15,6 +15,31 @@
 namespace multiraft::service {
 namespace {
 
+/// The placer names a rule only if the cluster lacks the nodes for it. Otherwise it counts the
+/// ranges that it has yet to move, and more nodes would not help those.
+Problem placement_problem(const registry::RegistryView& view, const std::string& summary) {
+  const auto advise = [&summary](std::string advice, std::string command) {
+    return Problem{"rules_unmet", summary, std::move(advice), std::move(command)};
+  };
+  if (view.placement_paused()) {
+    return advise("Placement is paused, so resume it", "multiraftctl placement resume");
+  }
+  if (summary.starts_with("rule ")) {
+    return advise("Add suitable nodes, or change the rule. For details",
+                  "multiraftctl placement status");
+  }
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (node.state != registry::NodeState::kLeaving) continue;
+    const auto* removal = view.operations().of_node(registry::OperationKind::kRemoveNode, node.id);
+    if (removal == nullptr) continue;
+    return advise("This is normal while node " + to_string(node.id) +
+                      " is being removed, until its replicas have moved. Follow the removal with",
+                  "multiraftctl operation wait " + to_string(removal->id));
+  }
+  return advise("Placement moves their replicas as soon as it can. To see what it waits for",
+                "multiraftctl placement status");
+}
+
 void add_local_problems(const HealthFacts& facts, std::vector<Problem>& problems) {
   if (const std::optional<cluster::VersionWait>& wait = facts.version_wait) {
     problems.push_back({"version_too_low", wait->summary, wait->advice, wait->command, true});
@@ -29,13 +54,8 @@ void add_local_problems(const HealthFacts& facts, std::vector<Problem>& problems
          "missing",
          "multiraftctl node list", true});
   }
-  for (const std::string& problem : facts.placement_problems) {
-    const bool is_paused = facts.view->placement_paused();
-    problems.push_back(
-        {"rules_unmet", problem,
-         is_paused ? "Placement is paused, so resume it"
-                   : "Add suitable nodes, or change the rule. For details",
-         is_paused ? "multiraftctl placement resume" : "multiraftctl placement status"});
+  for (const std::string& summary : facts.placement_problems) {
+    problems.push_back(placement_problem(*facts.view, summary));
   }
   for (const std::string& problem : facts.security_problems) {
     problems.push_back(

@@ -231,6 +231,22 @@ TEST_F(ZonesTest, UnmetRule_WhilePlacementIsPaused_AdviceIsToResumeIt) {
   EXPECT_EQ(command(), "multiraftctl placement resume");
 }
 
+TEST_F(ZonesTest, RangesThatWaitForMoves_AdviceIsToAddNodesOnlyIfARuleLacksThem) {
+  start("abca");
+  const auto advice = [&](std::string summary) {
+    HealthFacts known = facts();
+    known.placement_problems = {std::move(summary)};
+    const std::vector<Problem> problems = monitor_.assess(known).problems;
+    const auto is_unmet = [](const Problem& each) { return each.code.name() == "rules_unmet"; };
+    return std::ranges::find_if(problems, is_unmet)->advice;
+  };
+  const std::string moves = "ranges and groups that do not meet their rule: 2";
+  EXPECT_THAT(advice(moves), HasSubstr("Placement moves their replicas"));
+  apply_(registry::RemoveNode{NodeId(4), {}});
+  EXPECT_THAT(advice(moves), HasSubstr("normal while node 4 is being removed"));
+  EXPECT_THAT(advice("rule fast needs 4 nodes, there are 3"), HasSubstr("Add suitable nodes"));
+}
+
 TEST_F(ZonesTest, RangeInOneZone_AdviceFollowsItsRuleAndPlacement) {
   start("abca");
   placement::Rule rule = placement::default_rule();
