@@ -59,6 +59,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (kind == 7) expect_same(cluster::decode_registry_position(bytes), bytes);
   if (kind == 7) silences(bytes.substr(0, kTagBlockBytesMax / 2));
   if (kind == 8) expect_same(cluster::decode_range_stats(bytes), bytes);
+  if (kind == 8) expect_same(cluster::decode_measurements(bytes), bytes);
   if (kind == 9) expect_same(cluster::decode_node_load(bytes), bytes);
   if (kind == 10) expect_same(cluster::decode_placement_status(bytes), bytes);
   if (kind == 5) {

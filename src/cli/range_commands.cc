@@ -1,5 +1,7 @@
 // The command range: parts of the sharded keyspace.
 
+#include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 #include <vector>
@@ -31,7 +33,43 @@ const std::vector<Column> kRangeColumns = {{"RANGE", "id"},      {"FROM", "from"
                                            {"TO", "to"},         {"VERSION", "version"},
                                            {"LEADER", "leader"}, {"NODES", "nodes"}};
 
+/// `order` is the name of both the option and the list in the response.
+Exit list_top_ranges(Session& session, const Arguments& arguments, const char* order) {
+  constexpr uint64_t kTopMax = 100;
+  const auto limit = parse_number(arguments.text(order));
+  if (!limit || *limit == 0 || *limit > kTopMax) {
+    return session.refuse_usage("--" + std::string(order) + " takes a number from 1 to 100");
+  }
+  const auto answer = session.call(client_api::list_top_ranges(*limit));
+  if (!answer) return answer.exit;
+  json::array ranges = rows_of(answer.document, order);
+  if (session.shows_tables()) std::ranges::for_each(ranges, make_readable);
+  for (const uint64_t node : answer->missing_nodes) {
+    session.complain("node " + std::to_string(node) +
+                     " has not reported, so the list lacks any ranges that it leads");
+  }
+  session.show_rows({{"RANGE", "id"},
+                     {"FROM", "from"},
+                     {"TO", "to"},
+                     {"LEADER", "leader"},
+                     {"SIZE", "size_bytes"},
+                     {"WRITES/S", "writes_per_s"},
+                     {"READS/S", "reads_per_s"}},
+                    json::object{{"ranges", std::move(ranges)},
+                                 {"missing_nodes", json::array(answer->missing_nodes.begin(),
+                                                               answer->missing_nodes.end())}},
+                    "ranges");
+  return Exit::kOk;
+}
+
 Exit run_range_list(Session& session, const Arguments& arguments) {
+  const auto is_given = [&arguments](const char* option) { return arguments.has(option); };
+  if (std::ranges::count_if(std::array{"key", "busiest", "largest"}, is_given) > 1) {
+    return session.refuse_usage("give only one of --key, --busiest and --largest");
+  }
+  for (const char* order : {"busiest", "largest"}) {
+    if (is_given(order)) return list_top_ranges(session, arguments, order);
+  }
   json::array ranges;
   const auto list = arguments.has("key") ? client_api::find_range(arguments.text("key"))
                                          : client_api::list_ranges();
@@ -147,7 +185,9 @@ std::vector<Command> range_commands() {
       {"range list",
        "Lists the ranges of the sharded keyspace.",
        {},
-       {{"key", "KEY", "only the range that holds this key"}},
+       {{"key", "KEY", "only the range that holds this key"},
+        {"busiest", "N", "only the N ranges with the most reads and writes, at most 100"},
+        {"largest", "N", "only the N largest ranges, at most 100"}},
        run_range_list,
        kShowsCluster},
       {"range show",

@@ -7,13 +7,13 @@ mr_module(cluster COLD
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
          recovery/set_aside_store.h lifecycle/serving_gate.h lifecycle/version_hold.h
-         lifecycle/unconfirmed.h
+         lifecycle/unconfirmed.h common/measurements.h
   SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
           lifecycle/trust_link.cc lifecycle/registry_lag.cc lifecycle/confirmations.cc
-          lifecycle/registry_lease.cc
+          lifecycle/registry_lease.cc common/measurements.cc
           lifecycle/serving_gate.cc lifecycle/version_hold.cc lifecycle/version_watch.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
@@ -48,6 +48,8 @@ mr_test(cluster_plan_test
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(serving_gate_test SOURCES lifecycle/serving_gate_test.cc DEPS mr_cluster_testing)
+
+mr_test(measurements_test SOURCES common/measurements_test.cc DEPS mr_cluster)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)
 

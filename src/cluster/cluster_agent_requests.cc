@@ -113,6 +113,8 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
     std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));
     respond(StatusCode::kOk, encode(*stats));
+  } else if (const auto* selection = std::get_if<MeasurementsQuery>(&request)) {
+    respond(StatusCode::kOk, encode(select_measurements(range_stats_, *selection)));
   } else if (std::get_if<FlushHint>(&request)) {
     flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });
   } else if (const auto* merge = std::get_if<MergeReadyQuery>(&request)) {

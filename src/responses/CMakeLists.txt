@@ -2,6 +2,7 @@
 mr_module(responses
   PUBLIC all.h backups.h bytes_text.h cluster.h fields.h groups.h history.h json_fields.h keys.h
          access.h fences.h nodes.h operations.h placement.h problem.h reader.h recovery.h restores.h writer.h
+         top_ranges.h
   SOURCES bytes_text.cc json_fields.cc writer.cc
   DEPS mr_base Boost::headers Boost::json)
 

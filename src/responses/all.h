@@ -14,6 +14,7 @@
 #include "responses/problem.h"
 #include "responses/recovery.h"
 #include "responses/restores.h"
+#include "responses/top_ranges.h"
 
 namespace multiraft::responses {
 
@@ -23,16 +24,18 @@ struct ResponseList {
   static void for_each(const auto& visit) { (visit(Response{}), ...); }
 };
 
-using AllResponses = ResponseList<
-    Item<Owned>, SelectedItems<Owned>, RefreshResult<Owned>, OperationResult<Owned>,
-    TransactionResult<Owned>, KeyspaceSnapshot, ListedSnapshot, KeyspaceSnapshots, Feed, Feeds,
-    FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupGap, BackupRecord, BackupRecords,
-    Member, Members, Store, Group, Lock, Range, ZoneHealth, HealthProblem, Health, Fence, Fences,
-    MemberAddress, Problem, Node, Nodes, StopVerdict, ZoneStopVerdict, Event, Events, TrafficSample,
-    Traffic, OperationReference, Operation, Operations, Rule, Rules, PlacedNode, Placement, Grant,
-    Identity, User, Users, Token, Tokens, CreatedToken, Revocation, NodeCertificate, Revocations,
-    SpanBounds, RecoveredGroup, RecoveryResult, SetAsideCopy, SetAsideCopies, FoundGroup,
-    RebuildResult, Restore, Restores, Cluster, Groups, CreatedGroup, GroupCreation, RaftSnapshot,
-    Ranges, KeptRange, Cut, KeyPage, BatchResult<Owned>, BatchResults<Owned>, Change>;
+using AllResponses =
+    ResponseList<Item<Owned>, SelectedItems<Owned>, RefreshResult<Owned>, OperationResult<Owned>,
+                 TransactionResult<Owned>, KeyspaceSnapshot, ListedSnapshot, KeyspaceSnapshots,
+                 Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupGap,
+                 BackupRecord, BackupRecords, Member, Members, Store, Group, Lock, Range,
+                 ZoneHealth, HealthProblem, Health, Fence, Fences, MemberAddress, Problem, Node,
+                 Nodes, StopVerdict, ZoneStopVerdict, Event, Events, TrafficSample, Traffic,
+                 OperationReference, Operation, Operations, Rule, Rules, PlacedNode, Placement,
+                 Grant, Identity, User, Users, Token, Tokens, CreatedToken, Revocation,
+                 NodeCertificate, Revocations, SpanBounds, RecoveredGroup, RecoveryResult,
+                 SetAsideCopy, SetAsideCopies, FoundGroup, RebuildResult, Restore, Restores,
+                 Cluster, Groups, CreatedGroup, GroupCreation, RaftSnapshot, Ranges, KeptRange, Cut,
+                 KeyPage, BatchResult<Owned>, BatchResults<Owned>, Change, RankedRange, TopRanges>;
 
 }  // namespace multiraft::responses

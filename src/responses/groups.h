@@ -263,10 +263,14 @@ struct Ranges {
   static constexpr std::string_view kSchema = "Ranges";
   std::vector<Range> ranges{};
   std::optional<std::string> next_page_token{};
+  std::optional<uint64_t> page{};
+  std::optional<uint64_t> total{};
 
   static void fields(auto& io, auto& self) {
     io(kObject, "ranges", self.ranges);
     io(kText, "next_page_token", self.next_page_token);
+    io(kCount, "page", self.page, "The number of this page. Only with page or page_of");
+    io(kCount, "total", self.total, "The ranges on all pages. Only with page or page_of");
   }
 };
 

@@ -3,7 +3,7 @@ mr_module(rest
   SOURCES accept.cc admin_handler.cc cluster_handlers.cc etag.cc forwarder.cc
           key_bounds.cc key_text.cc kv_handlers.cc in_turn.cc request_cost.cc listing.cc
           operation_text.cc range_info_handlers.cc recovery_handler.cc redirect.cc report_handler.cc
-          set_aside_handlers.cc snapshot_cuts.cc
+          set_aside_handlers.cc snapshot_cuts.cc ranking_cache.cc
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc

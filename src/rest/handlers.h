@@ -12,6 +12,7 @@
 #include "keyspace/router.h"
 #include "rest/answers.h"
 #include "rest/forwarder.h"
+#include "rest/ranking_cache.h"
 #include "rest/rest_server.h"
 #include "rest/routes/route.h"
 #include "rest/traffic_history.h"
@@ -35,6 +36,7 @@ struct Context {
   service::Service& service = router.service();
   service::Administration& admin = service.administration();
   WatchHandler watches{service, router.watches(), forwarder, fill_error};
+  const std::shared_ptr<RankingCache> rankings = std::make_shared<RankingCache>(admin, env.clock());
   bool draining = false;     ///< /readyz fails.
   size_t listings = 0;       ///< Number of lists in progress.
   SharedBytes openapi = {};  ///< Made for the first request, and shared by all responses.
@@ -104,6 +106,7 @@ void write_behind_fence(Call& call);
 
 // -- Ranges (range_info_handlers.cc).
 void list_ranges(Call& call);
+void list_top_ranges(Call& call);
 void show_range(Call& call);
 void look_up_ranges(Call& call);
 void split_ranges(Call& call);

@@ -211,27 +211,27 @@ std::string node_text(const service::NodeInfo& node) {
   return responses::body_text(out);
 }
 
-responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group,
-                                const service::RangeStats* stats) {
-  responses::Range out{.id = range.id.value,
-                       .start = range.start,
-                       .end = range.end,
-                       .version = range.version,
-                       .leader = {responses::unless_zero(group.leader.value)},
-                       .members = members_response(group.members)};
-  if (stats == nullptr) return out;
-  out.size_bytes = stats->size_bytes;
-  if (const auto& footprint = stats->footprint) {
+responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group) {
+  return {.id = range.id.value,
+          .start = range.start,
+          .end = range.end,
+          .version = range.version,
+          .leader = {responses::unless_zero(group.leader.value)},
+          .members = members_response(group.members)};
+}
+
+void add_measurements(const service::RangeStats& stats, responses::Range& out) {
+  out.size_bytes = stats.size_bytes;
+  if (const auto& footprint = stats.footprint) {
     out.history_bytes = footprint->history_bytes;
     out.idempotency_bytes = footprint->request_bytes;
     out.footprint_bytes = footprint->total_bytes();
   }
-  out.writes_per_s = stats->writes_per_s;
-  out.reads_per_s = stats->reads_per_s;
-  out.bytes_per_s = stats->bytes_per_s;
-  out.full = stats->is_full;
-  out.not_split = stats->not_split;
-  return out;
+  out.writes_per_s = stats.writes_per_s;
+  out.reads_per_s = stats.reads_per_s;
+  out.bytes_per_s = stats.bytes_per_s;
+  out.full = stats.is_full;
+  out.not_split = stats.not_split;
 }
 
 }  // namespace multiraft::rest

@@ -26,8 +26,7 @@ std::string removed_member_text(GroupId group, NodeId node);
 std::string cluster_text(const service::ClusterInfo& cluster, std::string_view security);
 std::string group_text(const service::GroupInfo& group);
 std::string node_text(const service::NodeInfo& node);
-/// `stats` may be null.
-responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group,
-                                const service::RangeStats* stats);
+responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group);
+void add_measurements(const service::RangeStats& stats, responses::Range& out);
 
 }  // namespace multiraft::rest

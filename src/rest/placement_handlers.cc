@@ -109,8 +109,7 @@ void merge_ranges(Call& call) {
       // It may be a part of its left neighbour already.
       const std::optional<service::KeyRange> range = service.ranges().get(id);
       const service::GroupInfo group = reply.is_ok() ? reply.value() : service::GroupInfo();
-      send_json(*exchange,
-                range ? responses::body_text(range_response(*range, group, nullptr)) : "{}\n");
+      send_json(*exchange, range ? responses::body_text(range_response(*range, group)) : "{}\n");
     });
   };
   start_change(call, service::MergeRanges{call.path.group}, std::move(merged));

@@ -1,13 +1,15 @@
 // Describes ranges: their borders, members and leaders.
 
 #include <algorithm>
-#include <set>
+#include <map>
+#include <ranges>
 #include <utility>
 
 #include "api/text.h"
 #include "api/transaction_body.h"
 #include "base/limits.h"
 #include "keyspace/txn/transactions.h"
+#include "responses/top_ranges.h"
 #include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/key_bounds.h"
@@ -19,34 +21,45 @@ namespace multiraft::rest {
 namespace {
 
 constexpr uint64_t kRangesPageDefault = 100;
-constexpr uint64_t kRangesPageMax = 1'000;
+constexpr uint64_t kRangesPageMax = cluster::MeasurementsQuery::kRangesMax;
+constexpr uint64_t kTopRangesDefault = 10;
+/// The list and the response have a copy each, and JSON takes up to six bytes for each byte.
+constexpr size_t kBoundaryCopies = 8;
 constexpr int64_t kCutPauseNs = 500 * env::kMillisecond;
 constexpr int kCutPausesMax = 20;
 
-/// Holds the memory of a request that keeps `copies` of the boundaries of these ranges. Otherwise
-/// it responds and returns false. A request that is alone gets its memory, however many there are.
-bool hold_ranges(http::Exchange& exchange, const std::vector<service::KeyRange>& ranges,
-                 size_t copies, bool has_changed) {
-  size_t bytes = 0;
-  for (const service::KeyRange& range : ranges) {
-    bytes += limits::kKiB + copies * (range.start.size() + range.end.size());
-  }
+/// The memory for a range and `copies` of its boundaries.
+size_t bytes_of_range(const service::KeyRange& range, size_t copies) {
+  return limits::kKiB + copies * (range.start.size() + range.end.size());
+}
+
+/// Holds the memory of a request. Otherwise it responds and returns false. A request that is alone
+/// gets its memory, however many ranges there are.
+bool hold_range_bytes(http::Exchange& exchange, size_t bytes, bool has_changed) {
   if (exchange.hold(std::min(bytes, exchange.budget()->total() / 2))) return true;
   fill_no_room(exchange, /*only_read=*/!has_changed);
   exchange.finish();
   return false;
 }
 
-/// Describes one range after the other, so that a long list does not send all requests at
-/// once.
+bool hold_ranges(http::Exchange& exchange, const std::vector<service::KeyRange>& ranges,
+                 size_t copies, bool has_changed) {
+  size_t bytes = 0;
+  for (const service::KeyRange& range : ranges) bytes += bytes_of_range(range, copies);
+  return hold_range_bytes(exchange, bytes, has_changed);
+}
+
+/// Finds the members and the leader of one range after the other, so that a long list does not
+/// start all lookups at once. The measurements then take one call to each leader.
 class RangeList : public std::enable_shared_from_this<RangeList> {
  public:
-  /// `token` is that of the next page; may be empty.
-  RangeList(http::ExchangePtr exchange, std::vector<service::KeyRange> ranges, std::string token)
+  /// `page` has the fields of the response besides its ranges.
+  RangeList(http::ExchangePtr exchange, std::vector<service::KeyRange> ranges,
+            responses::Ranges page = {})
       : service_(context_of(*exchange).service),
         exchange_(std::move(exchange)),
         ranges_(std::move(ranges)),
-        token_(std::move(token)) {}
+        page_(std::move(page)) {}
 
   /// Like next(), but also asks the leaders for their measurements. Leaves out the ranges without a
   /// member on `node`, unless that is 0.
@@ -62,11 +75,12 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   }
   void next() {
     if (exchange_->is_abandoned()) return;
-    // JSON takes up to six bytes for each byte of a boundary.
     const bool is_after_split = timer_ != nullptr;
-    if (!std::exchange(is_held_, true) && !hold_ranges(*exchange_, ranges_, 7, is_after_split))
+    if (!std::exchange(is_held_, true) &&
+        !hold_ranges(*exchange_, ranges_, kBoundaryCopies, is_after_split)) {
       return;
-    if (described_ == ranges_.size()) return send_json(*exchange_, end_page(text_, token_));
+    }
+    if (described_ == ranges_.size()) return measure();
     service_.group_info(
         ranges_[described_].id,
         [self = shared_from_this()](const service::Reply<service::GroupInfo>& reply) {
@@ -85,40 +99,88 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
     return true;
   }
   void describe(const service::GroupInfo& group) {
+    const service::KeyRange& range = ranges_[described_++];
     const auto is_there = [this](const service::MemberInfo& m) { return m.id == only_on_; };
-    if (only_on_ && std::ranges::none_of(group.members, is_there)) {
-      ++described_;
-      return next();
+    if (!only_on_ || std::ranges::any_of(group.members, is_there)) {
+      places_[range.id] = page_.ranges.size();
+      page_.ranges.push_back(range_response(range, group));
+      if (with_stats_ && group.leader) led_by_[group.leader].push_back(range.id);
     }
-    if (!with_stats_ || !group.leader || silent_.contains(group.leader)) return add(group, nullptr);
-    service_.range_stats(
-        ranges_[described_].id, group.leader,
-        [self = shared_from_this(), group](const Result<service::RangeStats>& stats) {
-          if (!stats && stats.status().code() != StatusCode::kNotFound) {
-            self->silent_.insert(group.leader);
-          }
-          self->add(group, stats ? &*stats : nullptr);
-        });
-  }
-  void add(const service::GroupInfo& group, const service::RangeStats* stats) {
-    append_to_list(text_,
-                   responses::json_text(range_response(ranges_[described_++], group, stats)));
     next();
+  }
+  void measure() {
+    if (led_by_.empty()) return respond();
+    unanswered_ = led_by_.size();
+    for (auto& [leader, ranges] : led_by_) {
+      service_.administration().measure_ranges(
+          leader, std::move(ranges),
+          [self = shared_from_this()](const Result<service::Measurements>& measured) {
+            if (measured) self->add(*measured);
+            if (--self->unanswered_ == 0) self->respond();
+          });
+    }
+  }
+  void add(const service::Measurements& measured) {
+    for (const auto& [id, stats] : measured) {
+      const auto place = places_.find(id);
+      if (place != places_.end()) add_measurements(stats, page_.ranges[place->second]);
+    }
+  }
+  void respond() {
+    if (!exchange_->is_abandoned()) send_json(*exchange_, responses::body_text(page_));
   }
 
   service::Service& service_;
   const http::ExchangePtr exchange_;
   const std::vector<service::KeyRange> ranges_;
-  const std::string token_;
-  std::string text_ = "{\"ranges\":[";
+  responses::Ranges page_;
+  std::map<GroupId, size_t> places_;  ///< Where each range is in `page_`.
+  std::map<NodeId, std::vector<GroupId>> led_by_;
   size_t described_ = 0;
+  size_t unanswered_ = 0;
   bool is_held_ = false;
   bool with_stats_ = false;
   NodeId only_on_;
   Forwarder* timer_ = nullptr;  ///< Null: leaders are not awaited.
   int pauses_ = 0;
-  std::set<NodeId> silent_;  ///< A node that hangs delays the list only once.
 };
+
+/// Sets `choice` if the query names a numbered page. Returns what is wrong, or an empty string.
+std::string take_page_choice(const api::Query& query, uint64_t page_size,
+                             std::optional<service::PageChoice>& choice) {
+  uint64_t number = 0;
+  std::optional<std::string> key;
+  std::string wrong = query.take_number("page", 1, limits::kGroupsMax, number);
+  if (wrong.empty()) wrong = query.take_bytes("page_of", key);
+  if (!wrong.empty() || (number == 0 && !key)) return wrong;
+  if (number != 0 && key) return "give either \"page\" or \"page_of\"";
+  choice = service::PageChoice{page_size, number, key.value_or("")};
+  return {};
+}
+
+void send_ranking(http::Exchange& exchange, const service::RangeRanking& ranking, size_t limit) {
+  const auto busiest = ranking.busiest | std::views::take(limit);
+  const auto largest = ranking.largest | std::views::take(limit);
+  size_t bytes = 0;
+  for (const auto& list : {busiest, largest}) {
+    for (const auto& each : list) bytes += bytes_of_range(each.range, kBoundaryCopies);
+  }
+  if (!hold_range_bytes(exchange, bytes, /*has_changed=*/false)) return;
+  const auto response_of = [](const service::RankedRange& each) {
+    return responses::RankedRange{.id = each.range.id.value,
+                                  .start = each.range.start,
+                                  .end = each.range.end,
+                                  .leader = each.leader.value,
+                                  .size_bytes = each.stats.size_bytes,
+                                  .writes_per_s = each.stats.writes_per_s,
+                                  .reads_per_s = each.stats.reads_per_s,
+                                  .bytes_per_s = each.stats.bytes_per_s};
+  };
+  responses::TopRanges out{.missing_nodes = responses::numbers_of(ranking.silent)};
+  std::ranges::transform(busiest, std::back_inserter(out.busiest), response_of);
+  std::ranges::transform(largest, std::back_inserter(out.largest), response_of);
+  send_json(exchange, responses::body_text(out));
+}
 
 void send_views(Context& context, http::Exchange& exchange, const keyspace::Snapshot& snapshot) {
   std::vector<service::KeyRange> ranges = context.service.ranges().list("", limits::kGroupsMax);
@@ -199,8 +261,7 @@ void split_ranges(Call& call) {
       return send_problem(*exchange,
                           api::status_problem(reply.error(), reply.error().leader, true));
     }
-    std::make_shared<RangeList>(std::move(exchange), reply.value(), std::string())
-        ->start_awaiting_leaders(timer);
+    std::make_shared<RangeList>(std::move(exchange), reply.value())->start_awaiting_leaders(timer);
   };
   call.context.router.split(call.caller, std::move(keys), sticky_seconds, std::move(done));
 }
@@ -233,9 +294,21 @@ void list_ranges(Call& call) {
   if (wrong.empty() && key && (start || call.query.find("page_token") != nullptr)) {
     wrong = "\"key\" names a single range and cannot be combined with \"page_token\" or \"start\"";
   }
+  std::optional<service::PageChoice> choice;
+  if (wrong.empty()) wrong = take_page_choice(call.query, limit, choice);
+  if (wrong.empty() && choice && (key || start || node != 0 || call.query.find("page_token"))) {
+    wrong =
+        "numbered pages list all ranges: leave out \"key\", \"start\", \"node\" and \"page_token\"";
+  }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  responses::Ranges page;
+  if (choice) {
+    service::RangePage found = call.context.admin.find_range_page(*choice);
+    bounds.start = std::move(found.start);
+    page.page = found.number;
+    page.total = found.total;
+  }
   std::vector<service::KeyRange> ranges;
-  std::string token;
   if (key) {
     // From the index without hints, like the other lists.
     ranges = call.context.service.ranges().list(*key, 1);
@@ -243,11 +316,21 @@ void list_ranges(Call& call) {
   } else {
     ranges = call.context.service.ranges().list(bounds.start, static_cast<size_t>(limit));
     if (ranges.size() == limit && !ranges.back().end.empty()) {
-      token = page_token(ranges.back().end, false);
+      page.next_page_token = page_token(ranges.back().end, false);
     }
   }
-  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges), std::move(token))
+  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges), std::move(page))
       ->start_with_stats(NodeId(node));
+}
+
+void list_top_ranges(Call& call) {
+  uint64_t limit = kTopRangesDefault;
+  std::string wrong = call.query.take_number("limit", 1, service::RangeRanking::kRangesMax, limit);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  call.context.rankings->get(
+      [limit, exchange = std::move(call.exchange)](const service::RangeRanking& ranking) {
+        if (!exchange->is_abandoned()) send_ranking(*exchange, ranking, limit);
+      });
 }
 
 void show_range(Call& call) {
@@ -270,7 +353,8 @@ void show_range(Call& call) {
                      exchange =
                          std::move(exchange)](const Result<service::RangeStats>& stats) mutable {
           if (exchange->is_abandoned()) return;
-          responses::Range shown = range_response(*range, group, stats ? &*stats : nullptr);
+          responses::Range shown = range_response(*range, group);
+          if (stats) add_measurements(*stats, shown);
           if (!group.leader) return explain_range(context, std::move(exchange), std::move(shown));
           context.router.locks(caller, range->id, group.leader,
                                [&context, shown = std::move(shown), exchange = std::move(exchange)](
@@ -298,7 +382,7 @@ void look_up_ranges(Call& call) {
     if (!range) return send_problem(*call.exchange, api::no_owner());
     ranges.push_back(std::move(*range));
   }
-  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges), std::string())->next();
+  std::make_shared<RangeList>(std::move(call.exchange), std::move(ranges))->next();
 }
 
 }  // namespace multiraft::rest

@@ -3,7 +3,7 @@ mr_module(service
          admitted_write.h fence_gate.h leader_gauge.h leader_transfer.h patience.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
-         health/backup_health.h
+         health/backup_health.h range_survey.h
          service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
          txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
@@ -11,7 +11,7 @@ mr_module(service
          history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_preconditions.cc node_backups.cc node_data.cc
-          node_directory.cc
+          node_directory.cc range_survey.cc
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc

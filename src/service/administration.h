@@ -22,6 +22,7 @@
 #include "service/event_watch.h"
 #include "service/group_backup.h"
 #include "service/health/health.h"
+#include "service/range_survey.h"
 #include "service/service.h"
 
 namespace multiraft::service {
@@ -238,6 +239,14 @@ class Administration {
                               Callback<void(Reply<BackupAnswer>)> done) = 0;
   virtual void delete_set_aside(const Caller& caller, NodeId node, std::string id,
                                 Callback<void(Reply<ChangeAnswer>)> done) = 0;
+
+  // -- Many ranges at once. None of these needs a leader of group 0.
+  /// What `leader` has measured of at most 1,000 ranges. Those that it does not lead are left out.
+  virtual void measure_ranges(NodeId leader, std::vector<GroupId> ranges,
+                              Callback<void(Result<Measurements>)> done) = 0;
+  /// Makes one call to each node that has ranges, and waits a second at most.
+  virtual void rank_ranges(Callback<void(RangeRanking)> done) = 0;
+  virtual RangePage find_range_page(const PageChoice& choice) const = 0;
 };
 
 }  // namespace multiraft::service

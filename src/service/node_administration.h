@@ -57,6 +57,11 @@ class NodeAdministration final : public Administration {
                       Callback<void(Reply<BackupAnswer>)> done) override;
   void delete_set_aside(const Caller& caller, NodeId node, std::string id,
                         Callback<void(Reply<ChangeAnswer>)> done) override;
+  // -- range_survey.cc
+  void measure_ranges(NodeId leader, std::vector<GroupId> ranges,
+                      Callback<void(Result<Measurements>)> done) override;
+  void rank_ranges(Callback<void(RangeRanking)> done) override;
+  RangePage find_range_page(const PageChoice& choice) const override;
 
  private:
   using Started = Callback<void(cluster::ChangeResult)>;

@@ -7,6 +7,7 @@
 #include "client/api/call.h"
 #include "responses/groups.h"
 #include "responses/operations.h"
+#include "responses/top_ranges.h"
 
 namespace multiraft::client_api {
 
@@ -64,6 +65,10 @@ inline Call<responses::Range> get_range(std::string_view range) {
 }
 inline Call<responses::Ranges> list_ranges() {
   return {make_request("GET", "/v1/ranges?limit=1000"), {"a list of ranges", "ranges"}};
+}
+inline Call<responses::TopRanges> list_top_ranges(uint64_t limit) {
+  return {make_request("GET", "/v1/ranges/top?limit=" + std::to_string(limit)),
+          {"a list of ranges", "busiest"}};
 }
 /// Lists only the range that holds the key.
 inline Call<responses::Ranges> find_range(std::string_view key) {

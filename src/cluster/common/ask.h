@@ -36,6 +36,7 @@ inline auto decoder_for(const RemnantsOrder&) { return decode_replica_reports; }
 inline auto decoder_for(const EnforcementCheck&) { return decode_silences; }
 inline auto decoder_for(const SealOrder&) { return decode_replica_reports; }
 inline auto decoder_for(const RangeStatsQuery&) { return decode_range_stats; }
+inline auto decoder_for(const MeasurementsQuery&) { return decode_measurements; }
 inline auto decoder_for(const LoadQuery&) { return decode_node_load; }
 
 /// A decoder takes the whole payload if it reads tagged fields, and otherwise only the body.

@@ -40,6 +40,11 @@ struct AdminFields {
   void operator()(RemnantsOrder&) {}
   void operator()(StateQuery& m) { io(m.group); }
   void operator()(VersionCheck& m) { io(m.version); }
+  void operator()(MeasurementsQuery& m) {
+    io(m.ranges, m.top);
+    io.require(m.ranges.size() <= MeasurementsQuery::kRangesMax &&
+               m.top <= MeasurementsQuery::kTopMax);
+  }
 };
 
 template <size_t I = 0>
@@ -134,6 +139,20 @@ void fields(Io& io, M& m) {
   if (m.footprint) footprint_fields(io, *m.footprint, m.size_bytes);
 }
 
+// Within a list, the end of the message cannot show whether there is a footprint.
+template <class Io, MaybeConst<MeasuredRange> M>
+void fields(Io& io, M& m) {
+  auto& stats = m.stats;
+  io(m.id, stats.size_bytes, stats.writes_per_s, stats.reads_per_s, stats.bytes_per_s,
+     stats.is_full, stats.not_split);
+  if constexpr (Io::kDecodes) {
+    footprint_fields(io, stats.footprint.emplace(), stats.size_bytes);
+  } else {
+    const Footprint footprint = stats.footprint.value_or(Footprint());
+    footprint_fields(io, footprint, stats.size_bytes);
+  }
+}
+
 template <class Io, MaybeConst<ReplicaReport> M>
 void fields(Io& io, M& m) {
   io(m.group, m.replica, m.voters, m.voters_outgoing, m.learners, m.last_term, m.last_index,
@@ -199,6 +218,11 @@ Result<Members> decode_members(std::string_view bytes) {
 SharedBytes encode(const RangeStats& stats) { return bytes_of(kVersion, stats); }
 Result<RangeStats> decode_range_stats(std::string_view bytes) {
   return read_versioned<RangeStats>(bytes, "measurements of a range");
+}
+
+SharedBytes encode(const Measurements& measurements) { return bytes_of(kVersion, measurements); }
+Result<Measurements> decode_measurements(std::string_view bytes) {
+  return read_versioned<Measurements>(bytes, "measurements of ranges");
 }
 
 SharedBytes encode(MembershipStatus verdict) { return bytes_of(verdict); }

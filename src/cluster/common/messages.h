@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/call_payload.h"
+#include "cluster/common/measurements.h"
 #include "cluster/common/range_stats.h"
 #include "cluster/common/registry_mark.h"
 #include "cluster/placer/placement_messages.h"
@@ -173,7 +174,7 @@ using AdminRequest =
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
                  RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder,
-                 RemnantsOrder, StateQuery, VersionCheck>;
+                 RemnantsOrder, StateQuery, VersionCheck, MeasurementsQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,
@@ -228,6 +229,8 @@ SharedBytes encode(const ReplicaReports& reports);
 Result<ReplicaReports> decode_replica_reports(std::string_view bytes);
 SharedBytes encode(const RangeStats& stats);
 Result<RangeStats> decode_range_stats(std::string_view bytes);
+SharedBytes encode(const Measurements& measurements);
+Result<Measurements> decode_measurements(std::string_view bytes);
 SharedBytes encode_leader_known(bool known);
 Result<bool> decode_leader_known(std::string_view bytes);
 SharedBytes encode_leader_hint(NodeId leader);

@@ -162,8 +162,10 @@ std::span<const Route> all_routes() {
        Guard::kRepeatable},
 
       {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
-       "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",
-       "Lists the ranges of the sharded keyspace", list_ranges},
+       "key key_base64 start start_base64 node limit page_token page page_of page_of_base64",
+       Body::kJson, "200", "Lists the ranges of the sharded keyspace", list_ranges},
+      {kGet, "/v1/ranges/top", kMonitor, kLists, Body::kNone, "limit", Body::kJson, "200",
+       "Lists the busiest and the largest ranges of the whole keyspace", list_top_ranges},
       {kGet, "/v1/ranges/{id:any}", kMonitor, kLists, Body::kNone, "", Body::kJson, "200 404",
        "Shows a range", show_range},
       {kPost, "/v1/ranges/split", kOperator, kSplits, Body::kJson, "", Body::kJson, "200",

@@ -29,6 +29,15 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
+  void measure_ranges(NodeId, std::vector<GroupId> ranges,
+                      Callback<void(Result<service::Measurements>)> done) override {
+    service::Measurements all;
+    for (const GroupId id : ranges)
+      all.push_back({id, {1'000, 20, 30, 400, false, {"it is small"}}});
+    done(std::move(all));
+  }
+  void rank_ranges(Callback<void(service::RangeRanking)> done) override { done({}); }
+  service::RangePage find_range_page(const service::PageChoice&) const override { return {}; }
   void list_restores(Callback<void(service::Reply<registry::Restores>)> done) override {
     done({registry::Restores()});
   }

@@ -3,8 +3,10 @@
 from collections.abc import Callable
 from typing import Any
 
+from harness import eventually
+
 from .http_requests import Http
-from .key_cases import KEY_BYTES, boundaries, many_ranges
+from .key_cases import KEY_BYTES, RANGES, boundaries, large_values_in_many_ranges, many_ranges
 from .shape import Case, Client, Fixed, Mode, Shape, Step
 from .testbed import GROUP, Testbed
 
@@ -55,6 +57,12 @@ def largest_rule(bed: Testbed) -> dict[str, Any]:
 def many_rules(bed: Testbed) -> None:
     for n in range(RULES * bed.form.scale):
         bed.ask("PUT", f"/v1/placement/rules/r{n}", largest_rule(bed))
+
+
+def many_ranked_ranges(bed: Testbed) -> None:
+    bed.prepare_once(large_values_in_many_ranges)
+    eventually(lambda: len(bed.ask("GET", "/v1/ranges/top?limit=100")["largest"]) >= RANGES,
+               "the ranges have been measured")
 
 
 def listing(path: str, *needs: Step, name: str = "longest list") -> list[Shape]:
@@ -108,6 +116,7 @@ def missing(reason: str, method: str, path: str, body: object = b"") -> Fixed:
 
 RANGE_CASES: dict[str, Case] = {
     "GET /v1/ranges": listing("/v1/ranges?limit=1000", many_ranges),
+    "GET /v1/ranges/top": listing("/v1/ranges/top?limit=100", many_ranked_ranges),
     "GET /v1/ranges/{id}": Fixed(ONE_RECORD, sample("GET", "/v1/ranges/{range}")),
     "POST /v1/ranges/split": [Shape("longest keys", longest_splits, 200, needs=(many_ranges,))],
     "POST /v1/ranges/release": Fixed(
