@@ -4,11 +4,13 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { type Api, get } from "./lib/api";
 import { place } from "./lib/location";
-import { OutdatedContext, usePoll } from "./lib/poll";
+import { OutdatedContext, type Polled, usePoll } from "./lib/poll";
 import { useSession } from "./lib/session";
 import { useStore } from "./lib/store";
 import { useUser } from "./lib/user";
+import { lacksMajority } from "./lib/zones";
 import { Actions } from "./parts/action";
+import { FollowedOperations } from "./parts/activity";
 import { NoQuorumBanner, OfflineBanner, OutdatedBanner } from "./parts/banners";
 import { Badge, Card, Empty, Screen } from "./parts/basics";
 import { Backups } from "./screens/backups";
@@ -32,6 +34,17 @@ interface Page {
   show: () => ComponentChildren;
 }
 
+/**
+ * The badge, the banner about the majority and the overview all follow this one poll, so they
+ * cannot disagree. Its verdict ends as soon as any request finds the node gone.
+ */
+function useHealth(monitors: boolean, isOffline: boolean): Polled<Api["Health"]> {
+  const health = usePoll(async () => (monitors ? get<Api["Health"]>("/v1/health") : undefined),
+    3_000, `${monitors}`);
+  if (!isOffline || !health.data || health.outdated) return health;
+  return { ...health, outdated: { loadedAt: health.loadedAt! } };
+}
+
 export function Shell() {
   const session = useSession();
   const user = useUser();
@@ -39,12 +52,12 @@ export function Shell() {
   const isOffline = useStore(session.silentSince) !== null;
   const monitors = user.is("monitor");
   const outdated = useStore(session.outdatedPolls);
-  const { data: cluster, outdated: isClusterOutdated } = usePoll(
-    async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined), 3_000, `${monitors}`);
-  const health = usePoll(async () => (monitors ? get<Api["Health"]>("/v1/health") : undefined),
-    5_000, `${monitors}`);
+  const cluster = usePoll(
+    async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined), 10_000, `${monitors}`,
+  ).data;
+  const health = useHealth(monitors, isOffline);
 
-  const pages = ([
+  const allPages = [
     { name: "", title: "Overview", isAllowed: monitors, icon: "M3 12h4l3-8 4 16 3-8h4",
       show: () => <Overview health={health} /> },
     { name: "nodes", title: "Nodes", isAllowed: monitors,
@@ -52,7 +65,7 @@ export function Shell() {
       show: () => <Nodes health={health.data} /> },
     { name: "ranges", title: "Ranges", isAllowed: monitors,
       icon: "M3 5h18v14H3zM9 5v14M15 5v14M3 12h18",
-      show: () => <Ranges from={parameters.from ?? ""} cluster={cluster} health={health.data} /> },
+      show: () => <Ranges parameters={parameters} health={health.data} /> },
     { name: "groups", title: "Groups", isAllowed: monitors,
       icon: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
       show: () => (parameters.id ? <GroupScreen id={parameters.id} />
@@ -72,13 +85,20 @@ export function Shell() {
     { name: "users", title: "Users", isAllowed: user.is("admin"),
       icon: "M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0",
       show: () => <Users selected={parameters.name} /> },
-  ] satisfies Page[]).filter(({ isAllowed }) => isAllowed);
+  ] satisfies Page[];
+  const pages = allPages.filter(({ isAllowed }) => isAllowed);
   const page = pages.find(({ name }) => name === screen) ?? (screen ? undefined : pages[0]);
+  const exists = allPages.some(({ name }) => name === screen);
+  const title = page?.title ?? (exists ? "No access" : "Not found");
+  const whyNot = !exists ? "There is no such screen."
+    : pages.length > 0 ? "Your grants do not allow this screen. An admin can change them."
+    : "You are signed in, but your user has no grants. Ask an admin for access.";
   useLayoutEffect(() => {
-    document.title = `${page?.title ?? "Not found"} · multiraft`;
+    document.title = `${title} · multiraft`;
     return () => void (document.title = "multiraft");
-  }, [page?.title]);
+  }, [title]);
 
+  const isOutdated = isOffline || outdated.length > 0;
   const state = isOffline ? "offline" : health.outdated ? "unknown" : health.data?.status;
   return <div class="shell">
     <header>
@@ -95,14 +115,13 @@ export function Shell() {
         {session.token && <button onClick={() => session.end("signed_out")}>Sign out</button>}
       </div>
     </header>
-    <main class={outdated.length > 0 ? "outdated" : ""}>
+    <main class={isOutdated ? "outdated" : ""}>
       <OfflineBanner />
       <OutdatedBanner polls={outdated} />
-      {cluster?.registry_leader === null && !isOffline && !isClusterOutdated && <NoQuorumBanner />}
-      <OutdatedContext.Provider value={outdated.length > 0}>
-        {page?.show() ?? <Screen title="Not found"><Card><Empty>
-          There is no such screen, or your grants do not allow it. An admin can change them.
-        </Empty></Card></Screen>}
+      {lacksMajority(health.data) && !health.outdated && <NoQuorumBanner />}
+      <OutdatedContext.Provider value={isOutdated}>
+        <FollowedOperations />
+        {page?.show() ?? <Screen title={title}><Card><Empty>{whyNot}</Empty></Card></Screen>}
       </OutdatedContext.Provider>
     </main>
     <Actions />

@@ -54,9 +54,13 @@ describe("backups", () => {
 
   test("the oldest and the newest point are not presented as one period", async () => {
     const ago = (seconds) => new Date(Date.now() - 1_000 * seconds).toISOString();
-    await report({ checks: { gaps: [{ from: ago(90), until: ago(30) }],
-      gap_count: 3 } });
-    await tab.sees(/\d:\d\d to .*, and 2 earlier; see multiraftctl backup inspect/);
+    await report({ period: { oldest: ago(900), newest: ago(0) }, checks: { gap_count: 4,
+      gaps: [{ from: ago(700), until: ago(400) }, { from: ago(90), until: ago(30) }] } });
+    const gaps = tab.page.getByRole("region", { name: "Gaps" });
+    await gaps.getByText("4 gaps without restore points").waitFor();
+    assert.match((await gaps.getByRole("listitem").allTextContents()).join("|"),
+      /to .*\(60 s\)\|.* to .*\(5 min\)\|and 2 earlier; see multiraftctl backup inspect$/);
+    await tab.inspect("gaps");
   });
 
   for (const [signal, state] of [["SIGTERM", "no agent"], ["SIGKILL", "not reporting"]]) {

@@ -55,6 +55,21 @@ describe("old data", () => {
     await tab.close();
   });
 
+  test("a list of backups that is refused marks only itself on the overview", async (context) => {
+    await node.ask("PUT", "/v1/backups/backup-1",
+      { max_age: 1, restore_point: new Date(Date.now() - 60_000).toISOString() });
+    context.after(() => node.ask("DELETE", "/v1/backups/backup-1"));
+    const tab = await Tab.open(browser, node);
+    tab.expected = /503/;
+    const backups = tab.page.getByRole("region", { name: "Backups that need attention" });
+    await backups.waitFor();
+    await tab.page.route("**/v1/backups", (route) => route.fulfill(REFUSAL));
+    await backups.getByText(/may no longer be true.*refused by the test/).waitFor();
+    await backups.getByText("was stale").waitFor();
+    assert.equal(await tab.page.getByText(BANNER).count(), 0);
+    await tab.close();
+  });
+
   test("a refresh that hangs withdraws the verdict", async () => {
     const tab = await Tab.open(browser, node);
     await tab.sees("The cluster is healthy");
@@ -80,7 +95,7 @@ describe("old data", () => {
   for (const [screen, path, text, badge] of [
     ["nodes", "nodes", "host=h1", "was live"],
     ["ranges", "ranges", "1 range"],
-    ["groups", "groups", "2 groups", "was ok"],
+    ["groups", "groups", "1 group and the registry", "was ok"],
     ["groups?id=0", "groups/0", "Commit index", "was ok"],
     ["keys", "kv", "No keys here yet"],
     ["feeds", "feeds", "billing", "was active"],

@@ -162,7 +162,7 @@ describe("an open cluster", () => {
     await tab.inspect("danger");
     tab.expected = /404.*groups\/7/; // A request for it may be under way.
     await tab.act(null, { confirm: "group 7" });
-    await tab.sees("2 groups");
+    await tab.sees("1 group and the registry");
   });
 
   test("an etcd store is created, shown and changed", async () => {

@@ -82,7 +82,7 @@ describe("the end of a sign-in", () => {
     await signInAsGuest();
     await assertNothingIsLeft();
     await page.goBack();
-    await tab.sees("Select a key");
+    await tab.sees("You may not read this key");
     assert.doesNotMatch(await page.content(), /the combination/);
   });
 

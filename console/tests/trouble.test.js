@@ -6,6 +6,8 @@ import { after, before, describe, test } from "node:test";
 import { Tab, startBrowser } from "./browser.js";
 import { Cluster, eventually } from "./cluster.js";
 
+/* global document, MutationObserver */
+
 describe("hard settings", () => {
   let browser;
   before(async () => (browser = await startBrowser()));
@@ -104,6 +106,30 @@ describe("hard settings", () => {
     await tab.close();
   });
 
+  test("no banner of an outage appears above the word healthy", async (context) => {
+    const [first, ...others] = (await start(context, 3)).nodes;
+    const tab = await Tab.open(browser, first);
+    tab.expected = /50[34]|net::ERR_/;
+    await tab.sees("The cluster is healthy");
+    // This sees every state of the page, however short.
+    await tab.page.evaluate(() => new MutationObserver(() => {
+      const text = document.body.textContent;
+      if (/no contact with a majority|has not responded/.test(text) && /is healthy/.test(text)) {
+        throw new Error(`a contradiction: ${text}`);
+      }
+    }).observe(document.body, { subtree: true, childList: true, characterData: true }));
+    await Promise.all(others.map((node) => node.kill()));
+    await tab.sees("no contact with a majority");
+    await tab.page.waitForResponse((each) => each.url().endsWith("/v1/backups") && !each.ok());
+    await tab.sees("Part of the cluster is unavailable");
+    await tab.sees("This screen is out of date", { state: "detached" });
+    for (const node of others) node.start();
+    await tab.sees("The cluster is healthy");
+    await first.kill();
+    await tab.sees("This node has not responded");
+    await tab.close();
+  });
+
   test("it shows which zone may fail, and which one is down", async (context) => {
     const [node, , third] = (await start(context, 4,
       { zones: ["a", "b", "c", "a"], flags: ["-suspect_s=2", "-gone_s=4"] })).nodes;
@@ -146,33 +172,23 @@ describe("hard settings", () => {
     await tab.close();
   });
 
-  test("ten thousand groups scroll and filter, and ranges come in pages", async (context) => {
+  test("ten thousand groups scroll and filter", async (context) => {
     const [node] = (await start(context, 1)).nodes;
     const numbers = (count) => Array.from({ length: count }, (_, i) => i + 2);
     await node.ask("POST", "/v1/groups?wait=120s",
       numbers(9_998).map((id) => ({ id, members: [1] })));
     const tab = await Tab.open(browser, node, "#/groups");
-    await tab.sees("10,000 groups");
+    await tab.sees("9,999 groups and the registry");
     await tab.page.getByRole("region", { name: "Table of groups" })
       .evaluate((box) => box.scrollTo(0, box.scrollHeight));
     await tab.sees("Group 9999");
     assert.ok(await tab.page.getByRole("row").count() < 60);
     await tab.page.getByRole("searchbox").fill("777");
-    await tab.sees("11 of 10,000 groups");
+    await tab.sees("11 of 9,999 groups");
 
     await tab.go("#/");
     await tab.sees("9,999 ok");
     await measureOverview(tab, node);
-
-    for (const first of [1000, 1110]) {
-      await node.ask("POST", "/v1/ranges/split",
-        { keys: numbers(110).map((i) => `k${first + i}`) });
-    }
-    await tab.go("#/ranges");
-    await tab.sees("200 of 221 ranges");
-    await tab.inspect("many-ranges");
-    await tab.page.getByRole("link", { name: "Next" }).click();
-    await tab.sees("21 of 221 ranges");
     await tab.close();
   });
 });

@@ -126,12 +126,31 @@ export async function getNodes(): Promise<Api["Node"][]> {
   return (await getAll<Api["Nodes"]>("/v1/nodes")).flatMap((page) => page.nodes);
 }
 
+const FOLLOWED_OPERATIONS_MAX = 5;
+
 /** Starts a change that may take long. Returns what to tell the user if it is not over yet. */
 export async function change(
   method: string, path: string, json?: unknown, headers?: Options["headers"],
 ) {
-  const response = await send(method, path, { json, headers, query: { wait: "3s" } });
+  return follow(await send(method, path, { json, headers, query: { wait: "3s" } }));
+}
+
+/** Like change(). The node also accepts a group that exists already with the same settings. */
+export async function createGroup(json: Api["NewGroup"]) {
+  const response = await send("POST", "/v1/groups", { json, query: { wait: "3s" } });
+  if (response.status !== 200) return follow(response);
+  return `Group ${json.id} already exists, so nothing was created.`;
+}
+
+/** If the change goes on as an operation, the page shows that until it has a result. */
+async function follow(response: Response) {
   if (response.status !== 202) return undefined;
+  const session = Session.current.value;
   const { operation } = (await response.json()) as Api["OperationReference"];
-  return operation ? `The change continues as operation ${operation}.` : "The change continues.";
+  if (!operation) return "The change continues.";
+  if (session instanceof Session) {
+    const others = session.followed.value.filter((id) => id !== operation);
+    session.followed.set([...others, operation].slice(-FOLLOWED_OPERATIONS_MAX));
+  }
+  return `The change continues as operation ${operation}.`;
 }

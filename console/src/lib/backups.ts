@@ -30,7 +30,8 @@ const PROBLEMS: Record<string, string> = {
     "The agent is older than the cluster. Restart it with the version of the nodes.",
 };
 
-export const useBackups = () => usePoll(() => get<Api["BackupRecords"]>("/v1/backups"), 5_000);
+export const useBackups = (scope?: "part") =>
+  usePoll(() => get<Api["BackupRecords"]>("/v1/backups"), 5_000, "", scope);
 
 /** The age is taken from the cluster's clock, because the browser's may be wrong. */
 export const ageMs = ({ now }: Backup, iso: string) =>

@@ -61,7 +61,7 @@ export function percentDecode(text: string): Bytes {
 export function printable(bytes: Bytes): string {
   const escape = (part: Bytes) => [...part].map((byte) => `\\x${hexOf(byte)}`).join("");
   const doubled = bytes.replaceAll("\\", "\\\\");
-  return toText(doubled)?.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (c) => escape(fromText(c)))
+  return toText(doubled)?.replace(/(?! )[\p{Cc}\p{Cf}\p{Z}]/gu, (c) => escape(fromText(c)))
     ?? doubled.replace(/[^ -~]/g, escape);
 }
 

@@ -29,9 +29,29 @@ const isBackupRequest = ({ text, fields }: Api["Event"]) =>
   text === "audit: request" && BACKUP_REQUESTS.some((each) => each.test(fields.request ?? ""));
 
 /** True for what a healthy cluster does all the time, and what needs no operator. */
-export function isRoutine(event: Api["Event"]): boolean {
+function isRoutine(event: Api["Event"]): boolean {
   if (event.severity !== "info") return event.severity === "debug";
   return isBackupRequest(event) || ROUTINE.some((pattern) => pattern.test(event.text));
+}
+
+/** A node exits as soon as it has been removed, which other nodes may notice before the removal. */
+const DEPARTURE_MS = 30_000;
+const REMOVAL = /^gossip: node (\d+) was removed from the cluster/;
+const LOST_CONTACT =
+  /^(node down|node not reached|gossip: node (\d+) (does not respond|has stopped))$/;
+
+/** Leaves out the routine events, and the warnings that only say that a removed node has exited. */
+export function notableOf(events: Api["Event"][]): Api["Event"][] {
+  const removals = events.flatMap(({ text, time }) => {
+    const node = REMOVAL.exec(text)?.[1];
+    return node ? [{ node, at: Date.parse(time) }] : [];
+  });
+  function isDeparture({ text, fields, time }: Api["Event"]): boolean {
+    const match = LOST_CONTACT.exec(text);
+    return match !== null && removals.some(({ node, at }) =>
+      node === (match[2] ?? fields.node) && Math.abs(Date.parse(time) - at) < DEPARTURE_MS);
+  }
+  return events.filter((event) => !isRoutine(event) && !isDeparture(event));
 }
 
 /** Keeps only the first of the events that say the same. */

@@ -37,6 +37,10 @@ export const words = (name: string) => name.replaceAll("_", " ");
 
 export const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
+/** At most `length` code units, without cutting a character such as an emoji in two. */
+export const beginningOf = (text: string, length: number) =>
+  text.slice(0, new Intl.Segmenter().segment(text).containing(length)?.index || length);
+
 /** The items between commas and blanks. */
 export const listOf = (text = "") => text.split(/[\s,]+/).filter(Boolean);
 

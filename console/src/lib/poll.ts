@@ -24,14 +24,18 @@ export interface Polled<T> {
   failure?: Failure;
   /** Set if there is data, and its refresh has failed or is late. */
   outdated?: Outdated;
+  /** When the request for `data` began. */
+  loadedAt?: number;
 }
 
 /**
  * `subject` names what is loaded: when it changes, the old data is dropped. `load` gets its last
- * result for the same subject.
+ * result for the same subject. Outdated data marks the whole screen, unless `scope` is "part": then
+ * the caller has to say so itself, for example with `Part`.
  */
 export function usePoll<T>(
   load: (last?: T) => Promise<T | undefined>, intervalMs: number, subject = "",
+  scope: "screen" | "part" = "screen",
 ): Polled<T> {
   const { changes, outdatedPolls } = useSession();
   const [state, setState] = useState<Polled<T> & { subject: string }>({ subject });
@@ -47,7 +51,7 @@ export function usePoll<T>(
     let runsAgain = false;
     const publish = (isCurrent: boolean) => {
       const outdated = isCurrent || data === undefined ? undefined : { loadedAt, failure };
-      if (isShown) setState({ subject, data, failure, outdated });
+      if (isShown) setState({ subject, data, failure, outdated, loadedAt });
     };
     const run = async () => {
       runsAgain = isLoading;
@@ -92,7 +96,7 @@ export function usePoll<T>(
   const { outdated } = polled;
   // Every poll reports here, so a screen that reads only `data` is marked too.
   useLayoutEffect(() => {
-    if (!outdated) return;
+    if (!outdated || scope === "part") return;
     outdatedPolls.set([...outdatedPolls.value, outdated]);
     return () => outdatedPolls.set(outdatedPolls.value.filter((each) => each !== outdated));
   }, [outdated]);

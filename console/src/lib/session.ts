@@ -3,7 +3,7 @@
 
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Action } from "../parts/action";
+import type { Action, Values } from "../parts/action";
 import { forgetPlace } from "./location";
 import type { Outdated } from "./poll";
 import { Store } from "./store";
@@ -26,6 +26,10 @@ export class Session {
   readonly dialog = new Store<Action | null>(null);
   /** The result of the last action. */
   readonly message = new Store("");
+  /** The ids of operations that the user has started, until the user dismisses their results. */
+  readonly followed = new Store<string[]>([]);
+  /** What was typed into the last dialog that has met a conflict. */
+  draft?: { owner: string; values: Values };
 
   private readonly lifetime = new AbortController();
   /** Aborts the session's requests when it ends. */
@@ -59,6 +63,11 @@ export class Session {
     const last = Session.current.value;
     if (last instanceof Session) last.lifetime.abort();
     Session.current.set(next);
+  }
+
+  /** For a poll that has seen a change: the others follow once it has stored its own result. */
+  reloadSoon(): void {
+    setTimeout(() => this.changes.set(this.changes.value + 1));
   }
 
   /** Has no effect if this session has already ended. */

@@ -25,12 +25,14 @@ export const isSilent = ({ state, last_heard_ms: ms }: Node) =>
   state === "dead" || state === "suspect" ||
   (state === "leaving" && (ms === null || ms > LEAVING_SILENCE_MS));
 
+export const lacksMajority = (health?: Api["Health"]) =>
+  health?.problems.some(({ code }) => code === "registry_unavailable") ?? false;
+
 function stateOf(nodes: Node[], health?: Api["Health"]): Zone["state"] {
   if (!nodes.some(isSilent)) return "up";
   if (!nodes.every(isSilent)) return "partly_down";
   // Without a majority, the node that serves this page may be the one that is partitioned.
-  const isCertain = nodes.every(({ state }) => state !== "suspect") &&
-    !health?.problems.some(({ code }) => code === "registry_unavailable");
+  const isCertain = nodes.every(({ state }) => state !== "suspect") && !lacksMajority(health);
   return isCertain ? "down" : "unreachable";
 }
 

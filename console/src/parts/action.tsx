@@ -54,6 +54,9 @@ export function ActionButton(
 const inputOf = (form: HTMLFormElement, name: string) =>
   form.elements.namedItem(name) as HTMLInputElement;
 
+/** Nobody can count the spaces in a name that has to be typed. */
+const spelling = (text = "") => text.trim().replace(/ +/g, " ").normalize();
+
 function Input(
   { field, readOnly, onChoose }: { field: Field; readOnly: boolean; onChoose: () => void },
 ) {
@@ -72,13 +75,17 @@ function Input(
 }
 
 function Dialog({ action }: { action: Action }) {
-  const { dialog: current, message, changes } = useSession();
+  const session = useSession();
+  const { dialog: current, message, changes } = session;
   const dialog = useRef<HTMLDialogElement>(null);
   const [failure, setFailure] = useState("");
   const [conflict, setConflict] = useState<Conflict<Values>>();
   const [isBusy, setBusy] = useState(false);
   const [typed, setTyped] = useState("");
   const { fields = [] } = action;
+  // The address tells apart dialogs with the same title, such as for one key in two groups.
+  const [owner] = useState(`${location.hash} ${action.title}`);
+  const [draft, setDraft] = useState(session.draft?.owner === owner && session.draft.values);
   // A change event does not tell which option was chosen before it.
   const choices = useRef<Values>(Object.fromEntries(fields.flatMap(({ name, value, options }) =>
     (options ? [[name, value ?? options[0]]] : []))));
@@ -103,18 +110,33 @@ function Dialog({ action }: { action: Action }) {
     }
   }
 
+  function restore(form: HTMLFormElement, values: Values) {
+    for (const { name, options } of fields) {
+      inputOf(form, name).value = values[name] ?? "";
+      if (options) choices.current[name] = values[name];
+    }
+    setDraft(false);
+  }
+
+  /** A user who leaves to look at the conflicting change can come back to the typed text. */
+  function keepDraft(form: HTMLFormElement) {
+    if (fields.length > 0) session.draft = { owner, values: valuesOf(form) };
+  }
+
   async function submit(form: HTMLFormElement, run = action.run) {
     const values = valuesOf(form);
     setBusy(true);
     setFailure("");
     try {
       const result = await run?.(values);
+      if (session.draft?.owner === owner) session.draft = undefined;
       dialog.current?.close();
       if (typeof result === "object") current.set(result);
       else message.set(result ?? `${action.title}: done.`);
     } catch (error) {
       setFailure((error as Error).message);
       setConflict(error instanceof Conflict ? error as Conflict<Values> : undefined);
+      if (error instanceof Conflict) keepDraft(form);
       // The user may have closed the dialog while it waited.
       if (!dialog.current?.open) message.set((error as Error).message);
     }
@@ -125,7 +147,8 @@ function Dialog({ action }: { action: Action }) {
   const isDangerous = action.confirm !== undefined;
   return <dialog ref={dialog} aria-labelledby="dialog-title"
     onClose={() => current.value === action && current.set(null)}>
-    <form onSubmit={(event) => { event.preventDefault(); void submit(event.currentTarget); }}>
+    <form onSubmit={(event) => { event.preventDefault(); void submit(event.currentTarget); }}
+      onInput={(event) => conflict && keepDraft(event.currentTarget)}>
       <h2 id="dialog-title">{action.title}</h2>
       {action.plan && <ul>{action.plan.map((step) => <li>{step}</li>)}</ul>}
       {fields.map((field) =>
@@ -141,13 +164,17 @@ function Dialog({ action }: { action: Action }) {
         <textarea id="present" readOnly rows={4} value={conflict.present} />
       </div>}
       <div class="buttons">
+        {draft && <button type="button"
+          onClick={(event) => restore(event.currentTarget.form!, draft)}>
+          Restore what I typed
+        </button>}
         {conflict?.override && <button type="button" class="danger" disabled={isBusy}
           onClick={({ currentTarget }) => void submit(currentTarget.form!, conflict.override?.run)}>
           {conflict.override.label}
         </button>}
         <button type="button" onClick={() => dialog.current?.close()}>Close</button>
         {action.run && <button class={isDangerous ? "danger filled" : "primary"}
-          disabled={isBusy || (isDangerous && typed.trim() !== action.confirm?.trim())}>
+          disabled={isBusy || (isDangerous && spelling(typed) !== spelling(action.confirm))}>
           {isBusy ? "Working…" : action.verb ?? action.title.split(" ")[0]}
         </button>}
       </div>

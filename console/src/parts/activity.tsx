@@ -1,15 +1,22 @@
 // Lists of operations and events, for the overview and their own screen.
 
-import { type Api, getAll, send } from "../lib/api";
+import { type Api, Failure, get, getAll, send } from "../lib/api";
 import { sentence, time, words } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { useSession } from "../lib/session";
+import { useStore } from "../lib/store";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton } from "./action";
-import { Badge, Bar, toneOf } from "./basics";
+import { Badge, Bar, Card, Part, Prose, toneOf } from "./basics";
 
-/** Running ones first, then the newest. */
+/** Placement starts these by the thousand, often as the steps of an operation on a node. */
+export const isAboutRange = ({ group }: Api["Operation"]) => typeof group === "string";
+
+/** Running ones first, among them those of ranges last, and otherwise the newest first. */
 export async function getOperations(): Promise<Api["Operation"][]> {
   const all = (await getAll<Api["Operations"]>("/v1/operations")).flatMap((p) => p.operations);
-  const rank = (operation: Api["Operation"]) => (operation.state === "running" ? 0 : 1);
+  const rank = (each: Api["Operation"]) =>
+    (each.state !== "running" ? 2 : isAboutRange(each) ? 1 : 0);
   return all.reverse().sort((a, b) => rank(a) - rank(b));
 }
 
@@ -37,7 +44,7 @@ export function OperationList({ operations }: { operations: Api["Operation"][] }
     <div class="grow">
       <strong>{titleOf(operation)}</strong>{" "}
       <span class="muted">operation {operation.id}, {time(operation.started)}</span>
-      {operation.detail && <div class="muted">{sentence(operation.detail)}</div>}
+      {operation.detail && <div class="muted"><Prose text={operation.detail} /></div>}
       {operation.state === "running" &&
         <Bar part={operation.progress} label={`Progress of operation ${operation.id}`} />}
     </div>
@@ -45,6 +52,46 @@ export function OperationList({ operations }: { operations: Api["Operation"][] }
       <ActionButton label="Cancel" about={`operation ${operation.id}`}
         action={() => cancel(operation)} />}
   </li>)}</ul>;
+}
+
+/** Null if the cluster has forgotten it. A result cannot change, so it is not asked for again. */
+async function refreshOperation(id: string, last?: Api["Operation"] | null) {
+  if (last !== undefined && last?.state !== "running") return last;
+  try {
+    return await get<Api["Operation"]>(`/v1/operations/${id}`);
+  } catch (error) {
+    if (error instanceof Failure && error.problem?.status === 404) return null;
+    throw error;
+  }
+}
+
+function FollowedOperation({ id }: { id: string }) {
+  const session = useSession();
+  const { followed, message } = session;
+  const polled = usePoll<Api["Operation"] | null>(async (last) => {
+    const operation = await refreshOperation(id, last);
+    if (last?.state === "running" && operation?.state !== "running") {
+      // The screen and the message of the dialog still describe a change in progress.
+      if (message.value.includes(`operation ${id}.`)) message.set("");
+      session.reloadSoon();
+    }
+    return operation;
+  }, 1_000, id, "part");
+  if (polled.data === undefined) return null;
+  const dismiss = () => followed.set(followed.value.filter((each) => each !== id));
+  return <Card title={`Your operation ${id}`} actions={
+    <button aria-label={`Dismiss operation ${id}`} onClick={dismiss}>Dismiss</button>}>
+    <div aria-live="polite"><Part from={polled}>{polled.data
+      ? <OperationList operations={[polled.data]} />
+      : <p class="muted">It has ended, but the cluster no longer has its result.</p>}
+    </Part></div>
+  </Card>;
+}
+
+/** Each screen shows the operations that the user has started, and then their results. */
+export function FollowedOperations() {
+  const ids = useStore(useSession().followed);
+  return <>{ids.map((id) => <FollowedOperation key={id} id={id} />)}</>;
 }
 
 export const fieldsOf = (event: Api["Event"]) =>
@@ -57,7 +104,7 @@ export function EventList({ events }: { events: Api["Event"][] }) {
       {/* A severity cannot become outdated, so it is not a Badge. */}
       {event.severity !== "info" &&
         <span class={`badge ${toneOf(event.severity)}`}>{event.severity}</span>}{" "}
-      <bdi>{sentence(event.text)}</bdi> <bdi class="muted mono">{fieldsOf(event)}</bdi>
+      <bdi><Prose text={event.text} /></bdi> <bdi class="muted mono">{fieldsOf(event)}</bdi>
     </div>
   </li>)}</ul>;
 }

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useContext } from "preact/hooks";
-import { words } from "../lib/format";
+import { sentence, time, words } from "../lib/format";
 import { OutdatedContext, type Polled } from "../lib/poll";
 
 interface Children {
@@ -27,7 +27,7 @@ export function Card(props: Children & { title?: string; actions?: ComponentChil
 const TONES: Record<string, string[]> = {
   good: ["ok", "live", "done", "active", "up"],
   warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused",
-    "stale", "partly_down", "lagging", "no_agent", "not_reporting", "failing"],
+    "stale", "partly_down", "lagging", "no_agent", "not_reporting", "failing", "fenced"],
   bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost", "down",
     "unreachable"],
   busy: ["running", "leader", "starting"],
@@ -41,8 +41,16 @@ export function Badge({ state }: { state: string }) {
   return <span class={`badge ${toneOf(state)}`}>{words(state)}</span>;
 }
 
+/** A text of the server, which writes commands between backticks. */
+export function Prose({ text }: { text: string }) {
+  return <>{sentence(text).split(/`([^`]+)`/).map((part, i) =>
+    (i % 2 === 0 ? part : <code>{part}</code>))}</>;
+}
+
 export function Notice({ tone, children }: Children & { tone: "bad" | "warn" }) {
-  return <div class={`notice ${tone}`} role="alert">{children}</div>;
+  return <div class={`notice ${tone}`} role="alert">
+    {typeof children === "string" ? <Prose text={children} /> : children}
+  </div>;
 }
 
 export function Empty({ children }: Children) {
@@ -54,6 +62,19 @@ export function Loaded<T>(props: { from: Polled<T>; children: (data: T) => Compo
   const { data, failure } = props.from;
   if (data !== undefined) return <>{props.children(data)}</>;
   return failure ? <Notice tone="bad">{failure.message}</Notice> : <Empty>Loading…</Empty>;
+}
+
+/** Marks only its own contents as outdated, for a poll whose scope is "part". */
+export function Part({ from, children }: Children & { from: Polled<unknown> }) {
+  const isScreenOutdated = useContext(OutdatedContext);
+  if (!from.outdated || isScreenOutdated) return <>{children}</>;
+  return <OutdatedContext.Provider value={true}>
+    <Notice tone="warn">
+      {`This list was last refreshed at ${time(new Date(from.outdated.loadedAt).toISOString())}, ` +
+        `and may no longer be true. ${from.failure?.message ?? ""}`}
+    </Notice>
+    {children}
+  </OutdatedContext.Provider>;
 }
 
 export function Bar({ part, label, tone }: { part: number; label: string; tone?: "warn" }) {
@@ -96,8 +117,9 @@ export function Filter(props: { label: string; value: string; onChange: (text: s
     value={props.value} onInput={(event) => props.onChange(event.currentTarget.value)} />;
 }
 
-/** A line that acts when Enter is pressed. */
-export function Jump(props: { label: string; onEnter: (text: string) => void }) {
+/** A line that acts when Enter is pressed. It starts with `text`. */
+export function Jump(props: { label: string; text?: string; onEnter: (text: string) => void }) {
   return <input aria-label={props.label} placeholder={props.label} spellcheck={false}
+    defaultValue={props.text}
     onKeyDown={(event) => event.key === "Enter" && props.onEnter(event.currentTarget.value)} />;
 }

@@ -23,12 +23,47 @@ function oldestGroup(backup: Backup) {
   return `${plural(backup.group_count ?? 1, "group")}; the oldest is ${oldest.id}: ${saved}`;
 }
 
-/** The newest period without restore points, and how many there are. */
-function gapsOf({ gaps, gap_count: count = 0 }: Backup) {
-  const newest = gaps?.at(-1);
-  if (!newest) return undefined;
-  const others = count > 1 ? `, and ${count - 1} earlier; see multiraftctl backup inspect` : "";
-  return `${time(newest.from)} to ${time(newest.until)}${others}`;
+/** Agents report "HOST:/PATH" or "s3://BUCKET at ENDPOINT". Commands take only the path or URL. */
+function locationOf({ location }: Backup) {
+  if (!location) return undefined;
+  const [, url, endpoint] = /^(s3:\/\/.*) at (\S+)$/s.exec(location) ?? [];
+  if (url) return <><code>{url}</code> at {endpoint}</>;
+  const [, host, path] = /^([^/:]*):(\/(?!\/).*)$/s.exec(location) ?? [];
+  return path ? <><code>{path}</code> on {host}</> : <code>{location}</code>;
+}
+
+/** The time from the oldest to the newest restore point, with the gaps in it. */
+function Timeline({ backup }: { backup: Backup }) {
+  const { gaps = [], gap_count: total = 0, oldest_point: oldest, restore_point: newest } = backup;
+  if (!oldest || !newest) return null;
+  // Before the gaps that the record lists, it is not known what can be restored.
+  const first = total > gaps.length || gaps[0]!.from < oldest ? gaps[0]!.from : oldest;
+  const length = Math.max(1, Date.parse(newest) - Date.parse(first));
+  const share = (from: string, until: string) =>
+    `${100 * (Date.parse(until) - Date.parse(from)) / length}%`;
+  return <div aria-hidden>
+    <div class="timeline">{gaps.map(({ from, until }) =>
+      <span style={{ left: share(first, from), width: share(from, until) }} />)}
+    </div>
+    <div class="heading muted"><span>{time(first)}</span><span>{time(newest)}</span></div>
+  </div>;
+}
+
+function Gaps({ backup }: { backup: Backup }) {
+  const { gaps = [], gap_count: total = 0 } = backup;
+  if (gaps.length === 0) return null;
+  return <section class="reasons" aria-label="Gaps">
+    <h3>{plural(Math.max(total, gaps.length), "gap")} without restore points</h3>
+    <Timeline backup={backup} />
+    <ul>
+      {[...gaps].reverse().map(({ from, until }) => <li key={from}>
+        {time(from)} to {time(until)} ({duration(Date.parse(until) - Date.parse(from))})
+      </li>)}
+      {total > gaps.length && <li>
+        and {total - gaps.length} earlier; see <code>multiraftctl backup inspect</code>
+      </li>}
+    </ul>
+  </section>;
 }
 
 function BackupCard({ backup }: { backup: Backup }) {
@@ -37,10 +72,9 @@ function BackupCard({ backup }: { backup: Backup }) {
   return <Card title={backup.name} actions={<Badge state={stateOf(backup)} />}>
     {findingsOf(backup).map((text, i) => <Notice key={i} tone="warn">{text}</Notice>)}
     <Facts of={{
-      "Location": backup.location ? <code>{backup.location}</code> : undefined,
+      "Location": locationOf(backup),
       "Oldest restore point": dated(backup, backup.oldest_point),
       "Newest restore point": dated(backup, backup.restore_point, backup.max_age) ?? "none",
-      "Gaps": gapsOf(backup),
       "Newest base": dated(backup, backup.base_at, backup.base_max_age),
       "Groups and stores": oldestGroup(backup),
       "Users": dated(backup, backup.users_at, backup.groups_max_age),
@@ -49,6 +83,7 @@ function BackupCard({ backup }: { backup: Backup }) {
       "Last verification": withText(backup.verified_at, backup.verify_error ?? "intact"),
       [backup.restore_point ? "Last report" : "First report"]: time(backup.reported_at),
     }} />
+    <Gaps backup={backup} />
   </Card>;
 }
 

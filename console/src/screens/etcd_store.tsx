@@ -1,6 +1,6 @@
 // What is special about a group that speaks the etcd v3 API.
 
-import { type Api, change, get, send } from "../lib/api";
+import { type Api, createGroup, get, send } from "../lib/api";
 import { conditionsOf, guarded } from "../lib/conflict";
 import { count, duration, listOf, size, wholeNumber } from "../lib/format";
 import { useUser } from "../lib/user";
@@ -36,7 +36,7 @@ export const createStore = (groupFields: Field[]): Action => ({
     { name: "client_ca", label: "Client CA", lines: 4,
       hint: "A PEM certificate. Required on a secure cluster; otherwise leave it empty." },
   ],
-  run: (values) => change("POST", "/v1/groups", {
+  run: (values) => createGroup({
     id: values.id?.trim() ? wholeNumber(values.id, "The number") : undefined,
     members: listOf(values.members).map((member) => wholeNumber(member, "A node")),
     etcd: {
@@ -44,7 +44,7 @@ export const createStore = (groupFields: Field[]): Action => ({
       ...limitsOf(values),
       client_ca: values.client_ca?.trim() ? values.client_ca : undefined,
     },
-  } satisfies Api["NewGroup"]),
+  }),
 });
 
 const changeLimits = (group: Api["Group"], shown: Settings): Action => ({

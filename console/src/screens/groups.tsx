@@ -1,7 +1,7 @@
 // The list of explicit groups. Only the rows in view exist, so ten thousand scroll smoothly.
 
 import { useMemo, useRef, useState } from "preact/hooks";
-import { type Api, change, getAll } from "../lib/api";
+import { type Api, createGroup, getAll } from "../lib/api";
 import { count, listOf, plural, wholeNumber, words } from "../lib/format";
 import { href } from "../lib/location";
 import { usePoll } from "../lib/poll";
@@ -33,10 +33,10 @@ const create = (nodes: Api["Node"][]): Action => ({
   title: "Create a group",
   plan: ["An explicit group has its own keys, is never split, and stays on the nodes you name."],
   fields: groupFields(nodes),
-  run: ({ id, members }) => change("POST", "/v1/groups", {
+  run: ({ id, members }) => createGroup({
     id: id?.trim() ? wholeNumber(id, "The number") : undefined,
     members: listOf(members).map((member) => wholeNumber(member, "A node")),
-  } satisfies Api["NewGroup"]),
+  }),
 });
 
 function matches(group: Group, filter: string): boolean {
@@ -75,8 +75,11 @@ function List({ groups, silent }: { groups: Group[]; silent: number[] }) {
     first + Math.ceil(innerHeight / ROW_HEIGHT) + 2 * ROWS_BEYOND_VIEW, shown.length);
   const gap = (rows: number) =>
     rows > 0 && <tr aria-hidden style={{ height: `${rows * ROW_HEIGHT}px` }} />;
-  const all = plural(groups.length, "group");
-  return <Card title={filter ? `${count(shown.length)} of ${all}` : all} actions={
+  // Like health and the overview, the title does not count the registry as a group.
+  const countOf = (list: Group[]) => list.filter(({ id }) => id !== 0).length;
+  const all = plural(countOf(groups), "group");
+  const registry = countOf(shown) < shown.length ? " and the registry" : "";
+  return <Card title={(filter ? `${count(countOf(shown))} of ${all}` : all) + registry} actions={
     <Filter label="Id, state or “node 2”" value={filter} onChange={(text) => {
       setFilter(text);
       setTop(0);

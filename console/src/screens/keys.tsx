@@ -1,11 +1,13 @@
 // Browses keys by their prefixes, like folders.
 
-import { type Bytes, fromPrintable, printable } from "../lib/bytes";
+import { type Bytes, afterPrefix, fromPrintable, printable } from "../lib/bytes";
+import { type Fence, overlaps, useFences } from "../lib/fences";
 import { type Place, go, href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { ActionButton } from "../parts/action";
 import { Card, Empty, Jump, Loaded, Screen } from "../parts/basics";
+import { FenceCard } from "../parts/fences";
 import { type Entry, SHARDED, list } from "./keyspace";
 import { ValueCard, create } from "./value";
 
@@ -68,6 +70,10 @@ export function Keys({ parameters }: { parameters: Place["parameters"] }) {
   const where = { group, prefix, from, selected };
   const granted = [...new Set(user.prefixes("reader", group))]
     .filter((each) => each.startsWith(prefix)).map((key) => ({ key, isFolder: true }));
+  const fences = useFences(group === SHARDED);
+  const closesKey = (fence: Fence) => !!selected && overlaps(fence, selected, `${selected}\0`);
+  const isInView = (fence: Fence) =>
+    overlaps(fence, prefix, afterPrefix(prefix) ?? "") || closesKey(fence);
   return <Screen title="Keys" actions={<>
     {group !== SHARDED && hasSharded && <a class="button" href={href("keys")}>Sharded keyspace</a>}
     <Jump label="Open group number…"
@@ -75,6 +81,7 @@ export function Keys({ parameters }: { parameters: Place["parameters"] }) {
     {user.may("writer", group, prefix) &&
       <ActionButton label="Create a key" tone="primary" action={() => create(group, prefix)} />}
   </>}>
+    <FenceCard from={fences} only={isInView} />
     <div class={`grid browser ${selected ? "open" : ""}`}>
       <Card>
         <div class="heading">
@@ -86,8 +93,10 @@ export function Keys({ parameters }: { parameters: Place["parameters"] }) {
           : granted.length > 0 ? <Entries entries={granted} where={where} />
           : <Empty>You may not read these keys. Ask an admin for access.</Empty>}
       </Card>
-      {selected && user.may("reader", group, selected) ? <ValueCard group={group} name={selected} />
-        : <Card><Empty>Select a key to see its value. Changes appear as they happen.</Empty></Card>}
+      {selected && user.may("reader", group, selected)
+        ? <ValueCard group={group} name={selected} isFenced={!!fences.data?.some(closesKey)} />
+        : <Card><Empty>{selected ? "You may not read this key. Ask an admin for access."
+          : "Select a key to see its value. Changes appear as they happen."}</Empty></Card>}
     </div>
   </Screen>;
 }

@@ -3,6 +3,7 @@
 import { type Api, change, getNodes } from "../lib/api";
 import { count, duration, plural, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
+import { useSession } from "../lib/session";
 import { useUser } from "../lib/user";
 import { hasNames, isSilent, zonesOf } from "../lib/zones";
 import { type Action, ActionButton } from "../parts/action";
@@ -39,6 +40,18 @@ const remove = (node: Node): Action => ({
   run: () => change("DELETE", `/v1/nodes/${node.id}`),
 });
 
+function Buttons({ node, about }: { node: Node; about: string }) {
+  if (node.state === "leaving") {
+    return <div class="buttons"><a href="#/operations">Follow its removal</a></div>;
+  }
+  return <div class="buttons">
+    {node.state === "draining"
+      ? <ActionButton label="Undrain" about={about} action={() => undrain(node)} />
+      : <ActionButton label="Drain" about={about} action={() => drain(node)} />}
+    <ActionButton label="Remove" about={about} tone="danger" action={() => remove(node)} />
+  </div>;
+}
+
 function Row({ node }: { node: Node }) {
   const { last_heard_ms: silence } = node;
   // The last figures of a silent node would pass for current ones.
@@ -66,12 +79,7 @@ function Row({ node }: { node: Node }) {
     <td class="number">{count(node.groups.length)}</td>
     <td class="number">{count(node.leaders)}</td>
     <td>{node.version}</td>
-    <td>{useUser().is("operator") && <div class="buttons">
-      {node.state === "draining"
-        ? <ActionButton label="Undrain" about={about} action={() => undrain(node)} />
-        : <ActionButton label="Drain" about={about} action={() => drain(node)} />}
-      <ActionButton label="Remove" about={about} tone="danger" action={() => remove(node)} />
-    </div>}</td>
+    <td>{useUser().is("operator") && <Buttons node={node} about={about} />}</td>
   </tr>;
 }
 
@@ -87,9 +95,18 @@ function NodeTable({ nodes, health }: { nodes: Node[]; health?: Api["Health"] })
   ])}</Table>;
 }
 
+const statesOf = (nodes: Node[]) => nodes.map(({ id, state }) => `${id} ${state}`).join();
+
 export function Nodes({ health }: { health?: Api["Health"] }) {
+  const session = useSession();
+  const polled = usePoll<Node[]>(async (last) => {
+    const nodes = await getNodes();
+    // Health has to follow at once, or its badge would say "ok" next to a dead node.
+    if (last && statesOf(last) !== statesOf(nodes)) session.reloadSoon();
+    return nodes;
+  }, 2_000);
   return <Screen title="Nodes">
-    <Loaded from={usePoll(getNodes, 2_000)}>{(nodes) => <>
+    <Loaded from={polled}>{(nodes) => <>
       <Card><NodeTable nodes={nodes} health={health} /></Card>
       <p class="muted">
         To add a node, start <code>multiraft</code> with a new <code>-id</code> and{" "}

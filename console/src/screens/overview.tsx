@@ -2,13 +2,15 @@
 
 import { type Api, get } from "../lib/api";
 import { findingsOf, stateOf, useBackups } from "../lib/backups";
-import { isRoutine, useEvents, withoutRepeats } from "../lib/events";
-import { count, duration, sentence, time, words } from "../lib/format";
+import { notableOf, useEvents, withoutRepeats } from "../lib/events";
+import { reportsFences, useFences } from "../lib/fences";
+import { count, duration, time, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
 import { hasNames, isSilent, useNodes, zonesOf } from "../lib/zones";
-import { EventList, OperationList, getOperations } from "../parts/activity";
-import { Badge, Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
+import { EventList, OperationList, getOperations, isAboutRange } from "../parts/activity";
+import { Badge, Card, Empty, Loaded, Part, Prose, Screen, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";
+import { FenceCard } from "../parts/fences";
 import { ZoneCard, outageText } from "../parts/zones";
 
 /** A new cluster has less than 15 minutes to show, and its charts are at least this wide. */
@@ -79,13 +81,14 @@ function toleranceText(nodes: number) {
 
 /** Nodes log no event for these, and health reports some of them only after minutes. */
 function BackupTrouble() {
-  const backups = useBackups().data?.backups.filter((each) => findingsOf(each).length > 0) ?? [];
+  const polled = useBackups("part");
+  const backups = polled.data?.backups.filter((each) => findingsOf(each).length > 0) ?? [];
   if (backups.length === 0) return null;
   return <Card title="Backups that need attention" actions={<a href="#/backups">All backups</a>}>
-    <ul class="rows">{backups.map((backup) => <li key={backup.name}>
+    <Part from={polled}><ul class="rows">{backups.map((backup) => <li key={backup.name}>
       <Badge state={stateOf(backup)} />
       <div class="grow"><strong>{backup.name}</strong> {findingsOf(backup).join(" ")}</div>
-    </li>)}</ul>
+    </li>)}</ul></Part>
   </Card>;
 }
 
@@ -106,14 +109,12 @@ function Summary({ health }: { health: Api["Health"] }) {
       </p>}
       {health.problems.length > 0 && <ul>{health.problems.map(({ summary, advice, command }) =>
         <li>
-          <strong>{sentence(summary)}</strong>
-          <p>
-            {advice.split("`").map((part, i) => (i % 2 === 0 ? part : <code>{part}</code>))}:{" "}
-            <code>{command}</code>
-          </p>
+          <strong><Prose text={summary} /></strong>
+          <p><Prose text={advice} />: <code>{command}</code></p>
         </li>)}
       </ul>}
     </section>
+    <FenceCard from={useFences(reportsFences(health))} />
     <BackupTrouble />
     <div class="grid three">
       <Tile title="Nodes" states={health.nodes} />
@@ -150,16 +151,16 @@ export function Overview({ health }: { health: Polled<Api["Health"]> }) {
       ? <Unknown last={data} loadedAt={health.outdated.loadedAt} /> : <Summary health={data} />)}
     </Loaded>
     <div class="grid two">
-      <Card title="Running operations" actions={<a href="#/operations">All operations</a>}>
+      <Card title="Latest operations" actions={<a href="#/operations">All operations</a>}>
         <Loaded from={operations}>{(all) => {
-          const running = all.filter(({ state }) => state === "running");
-          return running.length > 0 ? <OperationList operations={running.slice(0, 6)} />
+          const latest = all.filter((each) => each.state === "running" || !isAboutRange(each));
+          return latest.length > 0 ? <OperationList operations={latest.slice(0, 5)} />
             : <Empty>Nothing is being changed. Moves, drains and removals appear here.</Empty>;
         }}</Loaded>
       </Card>
       <Card title="Latest events of this node" actions={<a href="#/operations">All events</a>}>
         <Loaded from={events}>{(all) => {
-          const notable = withoutRepeats(all.filter((event) => !isRoutine(event)));
+          const notable = withoutRepeats(notableOf(all));
           return notable.length > 0 ? <EventList events={notable.slice(0, 6)} />
             : <Empty>This node has had only routine events lately.</Empty>;
         }}</Loaded>

@@ -3,11 +3,11 @@
 import { type Api, get, send } from "../lib/api";
 import { fromJson, fromPrintable, printable } from "../lib/bytes";
 import { conditionsOf, deleteIfSame, guarded } from "../lib/conflict";
-import { count, listOf, plural, sentence, wholeNumber } from "../lib/format";
+import { count, listOf, plural, wholeNumber } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton, type Field, type Values, summaryOf } from "../parts/action";
-import { Card, Loaded, Notice, Table } from "../parts/basics";
+import { Card, Loaded, Notice, Prose, Table } from "../parts/basics";
 import { KEY_HINT } from "./range";
 import { spanText } from "./range_map";
 
@@ -121,16 +121,16 @@ export function Placement() {
   return <Card title="Placement" actions={useUser().is("operator") && paused !== undefined &&
     <ActionButton label={paused ? "Resume" : "Pause"} action={() => setPaused(!paused)} />}>
     <Loaded from={polled}>{(status) => <>
-      {status.unmet_rules.map((text) => <Notice tone="warn">{sentence(text)}</Notice>)}
+      {status.unmet_rules.map((text) => <Notice tone="warn">{text}</Notice>)}
       <p class="muted">
-        {status.paused ? "Paused" : sentence(status.waiting) ||
-          (status.moves > 0 ? `${plural(status.moves, "move")} in progress` : "Nothing is moving")}.
+        {status.paused ? "Paused" : status.waiting ? <Prose text={status.waiting} />
+          : status.moves > 0 ? `${plural(status.moves, "move")} in progress` : "Nothing is moving"}.
       </p>
       <Table label="placement" titles={titles}>{status.nodes.map((node) => <tr key={node.id}>
         <td><strong>Node {node.id}</strong></td>
         {[count(node.replicas), count(node.leaders), node.incoming, node.outgoing]
           .map((text) => <td class="number">{text}</td>)}
-        <td class="muted wrap">{sentence(node.reasons.join("; "))}</td>
+        <td class="muted wrap"><Prose text={node.reasons.join("; ")} /></td>
       </tr>)}</Table>
     </>}</Loaded>
   </Card>;

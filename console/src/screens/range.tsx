@@ -1,13 +1,14 @@
 // The range that is selected on the map.
 
 import { type Api, change, get, send } from "../lib/api";
-import { fromPrintable } from "../lib/bytes";
-import { compact, sentence, size } from "../lib/format";
+import { fromPrintable, printable } from "../lib/bytes";
+import type { Fence } from "../lib/fences";
+import { compact, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { isSilent } from "../lib/zones";
 import { type Action, ActionButton } from "../parts/action";
-import { Card, Facts } from "../parts/basics";
+import { Card, Facts, Prose } from "../parts/basics";
 import { endOf, spanText, startOf } from "./range_map";
 
 type Range = Api["Range"];
@@ -22,10 +23,12 @@ export const split = (): Action => ({
     { json: { keys_base64: [btoa(fromPrintable(key))] } satisfies Api["Split"] }),
 });
 
-const merge = (range: Range, next: Range): Action => ({
+/** `next` is absent if it is on the next page. */
+const merge = (range: Range, next?: Range): Action => ({
   title: "Merge with the next range",
   plan: [
-    `One range will hold ${spanText(startOf(range), endOf(next))}.`,
+    next ? `One range will hold ${spanText(startOf(range), endOf(next))}.`
+      : `The range that begins at ${printable(endOf(range))} becomes a part of this one.`,
     "Requests for the keys of the next range pause for a moment.",
   ],
   run: () => change("POST", `/v1/ranges/${range.id}/merge`),
@@ -44,11 +47,15 @@ const move = (range: Range, targets: number[]): Action => ({
 
 function Reasons({ title, reasons }: { title: string; reasons?: string[] }) {
   if (!reasons?.length) return null;
-  return <div><h3>{title}</h3><ul>{reasons.map((text) => <li>{sentence(text)}</li>)}</ul></div>;
+  return <div>
+    <h3>{title}</h3><ul>{reasons.map((text) => <li><Prose text={text} /></li>)}</ul>
+  </div>;
 }
 
-export function RangeCard(props: { range: Range; next?: Range; nodes: Api["Node"][] }) {
-  const { range, next, nodes } = props;
+export function RangeCard(
+  props: { range: Range; next?: Range; nodes: Api["Node"][]; fences: Fence[] },
+) {
+  const { range, next, nodes, fences } = props;
   const placement =
     usePoll(() => get<Range>(`/v1/ranges/${range.id}`), 3_000, range.id).data?.placement;
   const targets = nodes.filter((node) => !isSilent(node)).map(({ id }) => id)
@@ -56,7 +63,7 @@ export function RangeCard(props: { range: Range; next?: Range; nodes: Api["Node"
   const rate = (number?: number) => (number === undefined ? undefined : `${compact(number)}/s`);
   return <Card title={`Range ${spanText(startOf(range), endOf(range))}`}
     actions={useUser().is("operator") && <>
-      {next && <ActionButton label="Merge" action={() => merge(range, next)} />}
+      {endOf(range) !== "" && <ActionButton label="Merge" action={() => merge(range, next)} />}
       {targets.length > 0 && <ActionButton label="Move" action={() => move(range, targets)} />}
     </>}>
     <Facts of={{
@@ -68,6 +75,7 @@ export function RangeCard(props: { range: Range; next?: Range; nodes: Api["Node"
         <span class="label">
           {id}{leaving ? " (leaving)" : type === "learner" && " (learner)"}
         </span>),
+      Fences: fences.map(({ id }) => id).join(", ") || undefined,
       Rule: placement?.rule,
       Id: <span class="mono">{range.id}</span>,
     }} />

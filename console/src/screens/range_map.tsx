@@ -1,5 +1,6 @@
 // The map: key order across, nodes down by zone, and a cell for each replica.
 
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { type Api } from "../lib/api";
 import { fromJson, printable } from "../lib/bytes";
 import { compact, size } from "../lib/format";
@@ -8,18 +9,20 @@ import { toneOf } from "../parts/basics";
 import { ZoneTitle } from "../parts/zones";
 
 type Range = Api["Range"];
+/** A range of the map, or of the lists of the top ranges. */
+type AnyRange = Range | Api["RankedRange"];
 export type Measure = "size" | "load";
 
 const AXIS_LABELS = 5;
 
-export const startOf = (range: Range) => fromJson(range.start, range.start_base64);
-export const endOf = (range: Range) => fromJson(range.end, range.end_base64);
+export const startOf = (range: AnyRange) => fromJson(range.start, range.start_base64);
+export const endOf = (range: AnyRange) => fromJson(range.end, range.end_base64);
 export const spanText = (start: string, end: string) =>
   `${printable(start) || "first key"} … ${printable(end) || "last key"}`;
 
-const amountOf = (range: Range, measure: Measure) =>
+export const amountOf = (range: AnyRange, measure: Measure) =>
   measure === "size" ? range.size_bytes ?? 0 : (range.reads_per_s ?? 0) + (range.writes_per_s ?? 0);
-const amountText = (amount: number, measure: Measure) =>
+export const amountText = (amount: number, measure: Measure) =>
   measure === "size" ? size(amount) : `${compact(amount)}/s`;
 
 function cellClass(range: Range, node: Api["Node"]): string {
@@ -34,14 +37,22 @@ interface Props {
   ranges: Range[];
   zones: Zone[];
   measure: Measure;
+  /** The amount that gets the strongest colour. */
+  most: number;
+  isFenced: (range: Range) => boolean;
   selected?: Range;
   onSelect: (range: Range) => void;
 }
 
-export function RangeMap({ ranges, zones, measure, selected, onSelect }: Props) {
-  const most = Math.max(1, ...ranges.map((range) => amountOf(range, measure)));
+export function RangeMap({ ranges, zones, measure, most, isFenced, selected, onSelect }: Props) {
   const step = Math.ceil(ranges.length / AXIS_LABELS);
   const hasTitles = hasNames(zones);
+  // A full page is wider than most windows, and a range that was found may be at its end.
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    box.current?.querySelector("[aria-pressed=true]")
+      ?.scrollIntoView({ block: "nearest", inline: "nearest" });
+  }, [selected?.id]);
 
   function onKeyDown(event: KeyboardEvent, index: number) {
     const next = { ArrowLeft: index - 1, ArrowRight: index + 1, Home: 0, End: ranges.length - 1 }[
@@ -64,18 +75,19 @@ export function RangeMap({ ranges, zones, measure, selected, onSelect }: Props) 
           <span class="muted">{node.ranges}</span>
         </div>),
       ])}</div>
-      <div class="map-scroll"><div class="map-sheet">
+      <div class="map-scroll" ref={box}><div class="map-sheet">
         <div class="map-ranges" role="group" aria-label="Ranges in key order">
           {ranges.map((range, index) => {
             const amount = amountOf(range, measure);
             const label = `${spanText(startOf(range), endOf(range))}, ` +
               `${amountText(amount, measure)}, on nodes ${range.members.map((m) => m.id)}, ` +
-              (range.leader === null ? "no leader" : `led by node ${range.leader}`);
+              (range.leader === null ? "no leader" : `led by node ${range.leader}`) +
+              (isFenced(range) ? ", fenced" : "");
             return <button key={range.id} title={label} aria-label={label}
-              class={range.leader === null ? "leaderless" : ""}
+              class={range.leader === null ? "leaderless" : isFenced(range) ? "fenced" : ""}
               aria-pressed={range === selected}
               tabIndex={range === (selected ?? ranges[0]) ? 0 : -1}
-              style={{ "--level": `${Math.round(100 * amount / most)}%` }}
+              style={{ "--level": `${Math.round(100 * amount / Math.max(1, most))}%` }}
               onClick={() => onSelect(range)} onKeyDown={(event) => onKeyDown(event, index)}>
               {zones.flatMap(({ name, nodes }) => [
                 hasTitles && <span key={`zone ${name}`} class="map-zone" />,
@@ -97,6 +109,7 @@ export function RangeMap({ ranges, zones, measure, selected, onSelect }: Props) 
       <li><span class="cell learner" /> arriving, or a learner</li>
       <li><span class="cell leaving" /> leaving</li>
       <li><span class="cell voter silent" /> on an unreachable node</li>
+      {ranges.some(isFenced) && <li><span class="cell fenced" /> has fenced keys</li>}
     </ul>
   </>;
 }

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { type Bytes, fromPrintable, printable, toHex, toText } from "../lib/bytes";
 import { guarded } from "../lib/conflict";
-import { indentJson, size, time } from "../lib/format";
+import { beginningOf, indentJson, size, time } from "../lib/format";
 import { go } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
@@ -22,7 +22,7 @@ const about = (group: string, keyOf: (values: Values) => Bytes, opened: Value | 
   opened,
   read: (values: Values) => read(group, keyOf(values)),
   describe: ({ bytes }: Value) =>
-    toText(bytes)?.slice(0, SHOWN_BYTES_MAX) ?? toHex(bytes.slice(0, SHOWN_BYTES_MAX)),
+    beginningOf(toText(bytes) ?? toHex(bytes.slice(0, SHOWN_BYTES_MAX)), SHOWN_BYTES_MAX),
   isSaved: (present: Value | null, values: Values) => present?.bytes === bytesOf(values),
 });
 
@@ -62,7 +62,7 @@ const edit = (group: string, key: Bytes, value: Value): Action => ({
 const remove = (group: string, key: Bytes, value: Value): Action => ({
   title: `Delete ${printable(key)}`,
   plan: [`Its value of ${size(value.bytes.length)} is deleted, unless it has since changed.`],
-  confirm: printable(key.split("/").findLast(Boolean) ?? key).slice(0, 40),
+  confirm: beginningOf(printable(key.split("/").findLast(Boolean) ?? key), 40),
   run: guarded<Value, Values>({
     ...about(group, () => key, value),
     isSaved: (present) => present === null,
@@ -86,7 +86,7 @@ function Contents({ bytes }: { bytes: Bytes }) {
     const isShort = bytes.length <= SHOWN_BYTES_MAX;
     return {
       JSON: text !== undefined && isShort && /^\s*[[{]/.test(text) ? indentJson(text) : undefined,
-      text: text?.slice(0, SHOWN_BYTES_MAX),
+      text: text && beginningOf(text, SHOWN_BYTES_MAX),
       hex: hexDump(bytes.slice(0, SHOWN_BYTES_MAX)),
     };
   }, [bytes]);
@@ -102,11 +102,13 @@ function Contents({ bytes }: { bytes: Bytes }) {
   </>;
 }
 
-export function ValueCard({ group, name }: { group: string; name: Bytes }) {
+export function ValueCard(props: { group: string; name: Bytes; isFenced: boolean }) {
+  const { group, name, isFenced } = props;
   const polled = usePoll<Value | null>((last) => read(group, name, last), 1_000,
     `${group} ${name}`);
   const value = polled.data;
-  return <Card title={printable(name)} actions={useUser().may("writer", group, name) && value && <>
+  const mayChange = useUser().may("writer", group, name) && !isFenced;
+  return <Card title={printable(name)} actions={mayChange && value && <>
     <ActionButton label="Edit" action={() => edit(group, name, value)} />
     <ActionButton label="Delete" tone="danger" action={() => remove(group, name, value)} />
   </>}>
