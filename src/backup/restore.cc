@@ -229,6 +229,7 @@ Status Restorer::restore(const registry::RegistryView& former) {
   // Revocations come first, so that a revoked certificate never sees any restored key. A resumed
   // run adds those that the backup has got since.
   MR_RETURN_IF_ERROR(restore_revocations());
+  MR_RETURN_IF_ERROR(reserve_ports());
   if (resumed_at_.file == 0) MR_RETURN_IF_ERROR(create_groups(former));
   has_groups_ = true;
   connect_to_nodes();

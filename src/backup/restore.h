@@ -177,6 +177,10 @@ class Restorer {
   /// Refuses a store that cannot be restored as it was, unless a partial result is accepted.
   Status check_whole(GroupId store, const registry::StoreRecord& record) const;
   Status create_stores(const registry::RegistryView& former, Placer& placer);
+  /// Adds to saved_ports_ the ports that the stores of this registry use or have used.
+  void collect_ports(const registry::RegistryView& saved);
+  /// Keeps operators from giving those saved_ports_ that no restored store gets to a new store.
+  Status reserve_ports();
   Status open_store(GroupId store);
   /// Sends a change whose HTTP status is its whole result.
   Status apply(client::Request request);
@@ -200,6 +204,7 @@ class Restorer {
   std::map<std::string, registry::RestoreSpan>
       chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
+  registry::FormerPorts saved_ports_;
   BackupOrigin origin_;
   ClusterHistory history_;
   Access saved_access_;

@@ -1,6 +1,7 @@
 #include "backup/restore_journal.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/assert.h"
@@ -19,6 +20,7 @@ static_assert(registry::kRestoreRunMax < kv::kLoadFloorMax.value, "the seal need
 constexpr uint64_t kEditionModulus = uint64_t{1} << 20;
 /// The registry adds one to the number whenever it rewinds the restore.
 constexpr uint64_t kRewindsMax = 7;
+constexpr int kPortsPerRequest = 4'096;
 
 uint64_t with_edition(uint64_t run, uint64_t edition) {
   return edition == 0 ? run : run + ((edition & ~kRewindsMax) - run) % kEditionModulus;
@@ -98,6 +100,14 @@ Status RestoreJournal::withdraw() {
   if (record({Action::kAbandon, run_})) return Status::ok();
   // Deleting one of the groups raises the number by one. That of a later run is higher still.
   return record({Action::kAbandon, run_ + 1});
+}
+
+Status RestoreJournal::reserve_ports(std::span<const uint32_t> ports) {
+  for (const auto some : ports | std::views::chunk(kPortsPerRequest)) {
+    MR_RETURN_IF_ERROR(
+        record({.action = Action::kReservePorts, .ports = {some.begin(), some.end()}}));
+  }
+  return Status::ok();
 }
 
 Status RestoreJournal::record(const registry::UpdateRestore& update) {

@@ -2,6 +2,7 @@
 // One run's access to the cluster's record of a restore.
 
 #include <cstdint>
+#include <span>
 
 #include "backup/restore_json.h"
 #include "kv/types.h"
@@ -46,6 +47,8 @@ class RestoreJournal {
   Status abandon();
   /// The same for the restore that this run has started, unless another run has taken it over.
   Status withdraw();
+  /// Adds to the cluster's former ports of stores. It needs neither read() nor start().
+  Status reserve_ports(std::span<const uint32_t> ports);
 
  private:
   Status record(const registry::UpdateRestore& update);

@@ -19,9 +19,11 @@ namespace {
 
 namespace json = boost::json;
 
-// In the order of their enumerations.
-constexpr std::array kStateNames = {"unfinished", "finished", "abandoned"};
-constexpr std::array kActionNames = {"begin", "resume", "advance", "finish", "abandon"};
+// In the order of their enumerations. Only nodes adopt runs, so that action has no name.
+constexpr auto kStateNames =
+    std::to_array<std::string_view>({"unfinished", "finished", "abandoned"});
+constexpr auto kActionNames = std::to_array<std::string_view>(
+    {"begin", "resume", "advance", "finish", "abandon", "", "reserve_ports"});
 
 // The following functions return false if the value does not have the expected form.
 
@@ -29,6 +31,13 @@ bool read_value(const json::value& value, uint64_t& out) {
   if (value.is_string()) return absl::SimpleAtoi(std::string(value.get_string()), &out);
   if (!value.is_uint64() && !(value.is_int64() && value.get_int64() >= 0)) return false;
   out = value.to_number<uint64_t>();
+  return true;
+}
+
+bool read_value(const json::value& value, uint32_t& out) {
+  uint64_t number = 0;
+  if (!read_value(value, number) || number > UINT32_MAX) return false;
+  out = static_cast<uint32_t>(number);
   return true;
 }
 
@@ -75,6 +84,7 @@ Status take_word(json::object& object, const char* name, const Names& words, Enu
   const json::value* value = object.if_contains(name);
   std::string allowed = "must be one of:";
   for (size_t i = 0; i < words.size(); ++i) {
+    if (words[i].empty()) continue;
     allowed.append(" ").append(words[i]);
     if (value == nullptr || !value->is_string() || value->get_string() != words[i]) continue;
     out = static_cast<Enum>(i);
@@ -109,7 +119,7 @@ std::string restores_json(const registry::Restores& restores) {
          .files = restore.files,
          .files_done = restore.position.file,
          .rows_done = restore.position.row,
-         .state = kStateNames[static_cast<size_t>(restore.state)],
+         .state = std::string(kStateNames[static_cast<size_t>(restore.state)]),
          .kind = restore.is_full() ? "full" : "partial",
          .taken = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", taken, absl::UTCTimeZone()),
          .started_unix_ms = restore.started_ms});
@@ -145,6 +155,11 @@ Result<registry::Restores> restores_from(const responses::Restores& shown) {
 }
 
 std::string restore_update_json(const registry::UpdateRestore& update) {
+  const std::string_view action = kActionNames[static_cast<size_t>(update.action)];
+  if (update.action == registry::UpdateRestore::Action::kReservePorts) {
+    return json::serialize(json::object{
+        {"action", action}, {"ports", json::array(update.ports.begin(), update.ports.end())}});
+  }
   json::array groups;
   for (const GroupId group : update.scope.groups) groups.emplace_back(to_string(group));
   json::array spans;
@@ -161,7 +176,7 @@ std::string restore_update_json(const registry::UpdateRestore& update) {
                                       {"files", update.files},
                                       {"files_done", update.position.file},
                                       {"rows_done", update.position.row},
-                                      {"action", kActionNames[static_cast<size_t>(update.action)]},
+                                      {"action", action},
                                       {"previous_run", std::to_string(update.previous_run)}});
 }
 
@@ -170,6 +185,12 @@ Result<registry::UpdateRestore> parse_restore_update(std::string_view body) {
   MR_RETURN_IF_ERROR(parse_object(body, object));
   registry::UpdateRestore update;
   MR_RETURN_IF_ERROR(take_word(object, "action", kActionNames, update.action));
+  if (update.action == registry::UpdateRestore::Action::kReservePorts) {
+    if (!object.contains("ports")) return wrong_field("ports", "is missing");
+    MR_RETURN_IF_ERROR(take_field(object, "ports", update.ports));
+    if (object.empty()) return update;
+    return wrong_field(std::string(object.begin()->key()), "does not belong to this action");
+  }
   MR_RETURN_IF_ERROR(take_field(object, "previous_run", update.previous_run));
   if (!object.contains("run")) return wrong_field("run", "is missing");
   MR_RETURN_IF_ERROR(take_field(object, "run", update.run));

@@ -4,9 +4,11 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
+#include <ranges>
 
 #include "backup/answers.h"
 #include "backup/restore.h"
+#include "base/feature.h"
 #include "client/api/groups.h"
 #include "etcd/mvcc/rows.h"
 #include "kv/revision_floor.h"
@@ -250,6 +252,27 @@ Status Restorer::create_stores(const registry::RegistryView& former, Placer& pla
   return Status::ok();
 }
 
+void Restorer::collect_ports(const registry::RegistryView& saved) {
+  saved_ports_.add(saved.former_ports().all());
+  saved_ports_.add(std::ranges::to<std::vector>(*saved.stores() | std::views::keys));
+}
+
+Status Restorer::reserve_ports() {
+  std::vector<uint32_t> ports = saved_ports_.all();
+  // The registry remembers the port of a restored store by itself.
+  for (const auto& [group, settings] : stores_) std::erase(ports, settings.port);
+  if (ports.empty()) return Status::ok();
+  const auto version = ask_cluster_version(client_);
+  if (!version) return version.status();
+  if (has_feature(*version, Feature::kRestoredPorts)) return journal_.reserve_ports(ports);
+  // An unfinished upgrade must not stand between an operator and the data.
+  options_.warn(
+      "this cluster is below cluster version 7, so it cannot record the other ports that the saved "
+      "stores have used, such as " +
+      std::to_string(ports.front()) + ". Do not give them to new stores");
+  return Status::ok();
+}
+
 Status Restorer::open_store(GroupId store) {
   const std::string& client_ca = stores_.at(store).client_ca;
   // An earlier run may have created the store with a CA that was withdrawn or left out since.
@@ -312,6 +335,8 @@ Status Restorer::run(const StoreFile& file) {
         to_string(file.group) + " --compact-after DURATION");
   }
   const std::string client_ca(store["client_ca"].as_string());
+  // The cluster refuses a number that is too large for a port.
+  const auto port = static_cast<uint32_t>(store.at("port").to_number<uint64_t>());
   boost::json::array voters;
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(apply(store_creation(
@@ -320,6 +345,9 @@ Status Restorer::run(const StoreFile& file) {
   if (!epoch) return epoch.status();
   stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;
+  stores_[file.group].port = port;
+  if (snapshot->settings.port != 0) saved_ports_.add({&snapshot->settings.port, 1});
+  MR_RETURN_IF_ERROR(reserve_ports());
   connect_to_nodes();
   MR_RETURN_IF_ERROR(load({{.group = file.group, .rows = snapshot->rows, .is_store = true}}));
   options_.progress("");

@@ -142,12 +142,16 @@ Status Restorer::plan_access(const registry::RegistryView& former) {
   for (const auto& [store, settings] : stores_)
     saved_access_.client_cas[store] = settings.client_ca;
   access_ = saved_access_;
-  if (!is_part() || has_client_ca(access_)) {
-    const auto later = options_.source->read_later_registries(options_.accepts_older_access);
-    if (!later) return later.status();
-    for (const registry::RegistryView& view : *later) {
-      access_ = without_withdrawn(access_, access_of(view));
-    }
+  // A damaged later registry does not stop a restore that brings back no access.
+  const bool has_access = !is_part() || has_client_ca(access_);
+  const auto later =
+      options_.source->read_later_registries(options_.accepts_older_access || !has_access);
+  if (!later) return later.status();
+  collect_ports(former);
+  for (const registry::RegistryView& view : *later) {
+    access_ = without_withdrawn(access_, access_of(view));
+    // Clients also know the stores that were created or moved after the restored state.
+    collect_ports(view);
   }
   for (auto& [store, settings] : stores_) settings.client_ca = access_.client_cas.at(store);
   // A part needs revocations only for the clients of its stores, and the saved cluster has its own.

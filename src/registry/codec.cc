@@ -36,16 +36,6 @@ bool has_backup_users(const RegistryView& view) {
                              [](const auto& user) { return auth::has_backup_role(user->grants); });
 }
 
-/// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
-/// of 0.5.0 compute the version themselves, and do not count the marks.
-bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
-  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
-  std::string bytes;
-  ByteWriter out(bytes);
-  marks.write(out);
-  return bytes.find_first_not_of('\0') != std::string::npos;
-}
-
 /// True if this field is not zero in some group.
 template <class Field>
 bool any_group_has(const RegistryView& view, Field GroupRecord::*field) {
@@ -66,7 +56,7 @@ uint32_t version_to_write(const RegistryView& view, const RecoveryMarks& marks,
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
        any_group_has(view, &GroupRecord::voters_to_regain) || !view.keys()->revoked.empty() ||
-       !view.keys()->pending.empty() || needs_marks(view, marks))) {
+       !view.keys()->pending.empty() || needs_marks(view, marks) || needs_former_ports(view))) {
     return kSectionsVersion;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&

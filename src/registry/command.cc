@@ -325,9 +325,12 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (const auto* gap = std::get_if<FillGap>(&command); gap && gap->emptied_ms != 0) {
     return version_of(Feature::kAcceptedLosses);
   }
-  if (const auto* restore = std::get_if<UpdateRestore>(&command);
-      restore && restore->action == UpdateRestore::Action::kAdopt) {
+  const auto* restore = std::get_if<UpdateRestore>(&command);
+  if (restore && restore->action == UpdateRestore::Action::kAdopt) {
     return version_of(Feature::kAcceptedLosses);
+  }
+  if (restore && restore->action == UpdateRestore::Action::kReservePorts) {
+    return version_of(Feature::kRestoredPorts);
   }
   if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
     return version_of(Feature::kCompactFeeds);

@@ -12,11 +12,14 @@ bool FormerPorts::contains(uint32_t port) const {
   return std::binary_search(ports_->begin(), ports_->end(), port);
 }
 
-void FormerPorts::add(uint32_t port) {
-  if (contains(port)) return;
-  Ports ports = *ports_;
-  ports.insert(std::lower_bound(ports.begin(), ports.end(), port), port);
-  ports_ = std::make_shared<const Ports>(std::move(ports));
+bool FormerPorts::add(std::span<const uint32_t> ports) {
+  if (std::ranges::all_of(ports, [this](uint32_t port) { return contains(port); })) return false;
+  Ports united = *ports_;
+  united.append_range(ports);
+  std::ranges::sort(united);
+  united.erase(std::ranges::unique(united).begin(), united.end());
+  ports_ = std::make_shared<const Ports>(std::move(united));
+  return true;
 }
 
 void FormerPorts::encode(ByteWriter& out) const {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -14,7 +15,10 @@ namespace multiraft::registry {
 class FormerPorts {
  public:
   bool contains(uint32_t port) const;
-  void add(uint32_t port);
+  /// In any order. Returns false if all of them were known.
+  bool add(std::span<const uint32_t> ports);
+  /// Ascending.
+  const std::vector<uint32_t>& all() const { return *ports_; }
 
   void encode(ByteWriter& out) const;
   /// Returns false if the bytes are malformed.

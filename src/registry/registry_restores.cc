@@ -153,6 +153,14 @@ bool are_valid(const Restores& restores) {
 
 RegistryOutcome Registry::run(const UpdateRestore& c) {
   if (view_->empty()) return stale("the cluster has not been created yet");
+  if (c.action == UpdateRestore::Action::kReservePorts) {
+    const auto is_port = [](uint32_t port) { return port >= 1 && port <= StoreSettings::kPortMax; };
+    if (!std::ranges::all_of(c.ports, is_port)) return invalid("a port must be from 1 to 65535");
+    FormerPorts ports = view_->former_ports();
+    if (!ports.add(c.ports)) return nothing_to_do();
+    edit().former_ports_ = std::move(ports);
+    return done();
+  }
   Restores restores = view_->restores();
   RegistryOutcome outcome = update_restores(c, restores);
   if (!outcome.changed) return outcome;

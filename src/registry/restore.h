@@ -88,7 +88,18 @@ using Restores = std::vector<RestoreRecord>;
 struct UpdateRestore {
   /// kAdopt records a run that has closed keys and that the registry lacks, so that an operator
   /// sees it and can abandon it. The beginning of any restore replaces that record.
-  enum class Action : uint8_t { kBegin, kResume, kAdvance, kFinish, kAbandon, kAdopt };
+  ///
+  /// kReservePorts adds to the former ports of stores. It belongs to no run, because the restore of
+  /// a single store has no record.
+  enum class Action : uint8_t {
+    kBegin,
+    kResume,
+    kAdvance,
+    kFinish,
+    kAbandon,
+    kAdopt,
+    kReservePorts,
+  };
   Action action = Action::kBegin;
   uint64_t run = 0;
   /// For kBegin and kResume: the run of the last record that the caller has seen, or 0. If there is
@@ -99,10 +110,11 @@ struct UpdateRestore {
   uint64_t files = 0;             ///< For kBegin.
   RestorePosition position = {};  ///< For kAdvance.
   uint64_t now_ms = 0;
+  std::vector<uint32_t> ports = {};  ///< For kReservePorts.
   friend bool operator==(const UpdateRestore&, const UpdateRestore&) = default;
 };
 constexpr UpdateRestore::Action last_of(UpdateRestore::Action) {
-  return UpdateRestore::Action::kAdopt;
+  return UpdateRestore::Action::kReservePorts;
 }
 
 /// For people: says that this restore is unfinished, and how far it has come.
@@ -133,6 +145,7 @@ template <class Io, MaybeConst<UpdateRestore> T>
 void fields(Io& io, T& c) {
   io(c.action, c.run, c.previous_run, c.source, c.scope, c.files, c.position.file, c.position.row,
      c.now_ms);
+  if (c.action == UpdateRestore::Action::kReservePorts) io(c.ports);
 }
 
 }  // namespace multiraft::registry

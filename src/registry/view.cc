@@ -291,7 +291,7 @@ void RegistryView::index_store(const GroupRecord* before, const GroupRecord* aft
   if (is_store) stores[after->store->settings.port] = after->id;
   if (was_store && !stores.contains(before->store->settings.port) &&
       has_feature(cluster_version_, Feature::kFormerPorts)) {
-    former_ports_.add(before->store->settings.port);
+    former_ports_.add({&before->store->settings.port, 1});
   }
   stores_ = std::make_shared<const Stores>(std::move(stores));
 }

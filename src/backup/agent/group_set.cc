@@ -88,6 +88,7 @@ Result<GroupPlanner::Probe> GroupSet::probe(const std::string& registry_director
   const auto id_of = [](const auto& entry) { return entry.first; };
   probe.has_registry_changed = !then || then->access_digest != now.access_digest ||
                                then->losses != now.losses ||
+                               then->former_ports != now.former_ports ||
                                !std::ranges::equal(then->groups, now.groups, {}, id_of, id_of);
   std::vector<const registry::GroupRecord*> groups;
   for (const auto& [id, group] : now.groups) {

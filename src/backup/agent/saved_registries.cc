@@ -8,7 +8,7 @@
 namespace multiraft::agent {
 
 RegistrySummary::RegistrySummary(const registry::RegistryView& view)
-    : access_digest(registry::access_digest(view)) {
+    : access_digest(registry::access_digest(view)), former_ports(view.former_ports().all()) {
   for (const registry::FenceRecord& fence : view.fences().fences) {
     if (fence.is_loss()) losses.insert(fence.id);
   }

@@ -7,6 +7,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "backup/storage/storage.h"
 #include "base/mutex.h"
@@ -18,6 +19,7 @@ struct RegistrySummary {
   explicit RegistrySummary(const registry::RegistryView& view);
 
   uint64_t access_digest = 0;
+  std::vector<uint32_t> former_ports;
   std::set<uint64_t> losses;                        ///< The ids of the fences around lost keys.
   std::map<GroupId, registry::GroupRecord> groups;  ///< The explicit groups and stores.
 };
