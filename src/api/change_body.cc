@@ -74,6 +74,15 @@ std::string take_setting(const json::key_value_pair& field, std::optional<Number
   return {};
 }
 
+/// A number that does not fit the field is beyond the limit too, so fault_of() names the largest
+/// one.
+std::string take_limit(const json::key_value_pair& field, std::optional<uint32_t>& limit) {
+  std::optional<uint64_t> number;
+  std::string wrong = take_setting(field, number);
+  if (number) limit = static_cast<uint32_t>(std::min<uint64_t>(*number, UINT32_MAX));
+  return wrong;
+}
+
 std::string take_bool(const json::key_value_pair& field, bool& flag) {
   if (!field.value().is_bool()) return quoted_name(field.key()) + " is neither true nor false";
   flag = field.value().get_bool();
@@ -104,6 +113,8 @@ std::string take_store_field(const json::key_value_pair& field, StoreFields& sto
   if (name == "compact_after_s") return take_setting(field, store.change.compact_after_s);
   if (name == "progress_s") return take_setting(field, store.change.progress_s);
   if (name == "requests_per_s") return take_setting(field, store.change.requests_per_s);
+  if (name == "max_txn_ops") return take_limit(field, store.change.max_txn_ops);
+  if (name == "max_request_bytes") return take_limit(field, store.change.max_request_bytes);
   if (name == "first_revision") return take_setting(field, store.first_revision);
   if (name == "snapshot_format") return take_snapshot_format(field.value(), store.change);
   if (name == "restoring") return take_bool(field, store.restoring.emplace());

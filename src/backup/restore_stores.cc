@@ -26,14 +26,19 @@ uint64_t first_revision_after_loss(uint64_t first_revision, uint64_t now_ms) {
 }
 
 boost::json::object closed_store_json(const registry::StoreSettings& settings) {
-  return {{"port", settings.port},
-          {"quota_bytes", settings.quota_bytes},
-          {"compact_after_s", settings.compact_after_s},
-          {"progress_s", settings.progress_s},
-          {"first_revision", settings.first_revision},
-          {"requests_per_s", settings.requests_per_s},
-          {"client_ca", settings.client_ca},
-          {"restoring", true}};
+  boost::json::object store{{"port", settings.port},
+                            {"quota_bytes", settings.quota_bytes},
+                            {"compact_after_s", settings.compact_after_s},
+                            {"progress_s", settings.progress_s},
+                            {"first_revision", settings.first_revision},
+                            {"requests_per_s", settings.requests_per_s},
+                            {"client_ca", settings.client_ca},
+                            {"restoring", true}};
+  if (settings.chosen_limits) {
+    store["max_txn_ops"] = settings.chosen_limits->max_txn_ops;
+    store["max_request_bytes"] = settings.chosen_limits->max_request_bytes;
+  }
+  return store;
 }
 
 /// The response comes before the client gives up; the leader may come later.
@@ -158,6 +163,15 @@ Status check_settings(const boost::json::object& store, const StoreSnapshot& sna
   if (store.at("port").to_number<uint64_t>() == 0) {
     return {StatusCode::kInvalidArgument,
             "the file does not name a port for the store; choose one with --etcd-port"};
+  }
+  const boost::json::value* request_bytes = store.if_contains("max_request_bytes");
+  if ((request_bytes != nullptr ? request_bytes->to_number<uint64_t>() : 0) <
+      snapshot.request_bytes_min) {
+    return {StatusCode::kTooLarge,
+            "the snapshot has a value of " + std::to_string(snapshot.request_bytes_min) +
+                " bytes, which clients could not write to the store again; set "
+                "--max-request-bytes as it was in etcd, or to at most " +
+                std::to_string(registry::RequestLimits::kRequestBytesMax)};
   }
   const auto quota_bytes = store.at("quota_bytes").to_number<uint64_t>();
   if (quota_bytes >= snapshot.quota_bytes_min) return Status::ok();

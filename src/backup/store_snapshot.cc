@@ -93,6 +93,11 @@ Result<StoreSnapshot> open_database(env::Environment& env, const std::shared_ptr
     // A store that was full when it was saved may be restored as it was.
     snapshot.quota_bytes_min = std::min(snapshot.quota_bytes_min, store.settings.quota_bytes);
   }
+  // Larger values show that the clients of an etcd rely on its --max-request-bytes.
+  if (!snapshot.settings.chosen_limits &&
+      contents.largest_value_bytes > registry::RequestLimits().max_request_bytes) {
+    snapshot.request_bytes_min = contents.largest_value_bytes;
+  }
   if (contents.keys_without_lease > 0) {
     snapshot.warning =
         std::to_string(contents.keys_without_lease) +

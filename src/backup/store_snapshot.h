@@ -32,6 +32,8 @@ struct StoreSnapshot {
   registry::StoreSettings settings = {};
   /// The lowest quota with which the store may be restored; 0 if that is not checked.
   uint64_t quota_bytes_min = 0;
+  /// The same for max_request_bytes.
+  uint64_t request_bytes_min = 0;
   std::string warning = {};                  ///< What cannot be restored as it was, if anything.
   bool may_rely_on_auto_compaction = false;  ///< See etcd_snapshot::Contents.
   bool is_incomplete = false;                ///< The store was saved during its own restore.

@@ -14,6 +14,8 @@ constexpr uint32_t kVersion = 1;
 /// Adds the record of a store to the header. Other groups keep the version that older programs
 /// read.
 constexpr uint32_t kStoreVersion = 2;
+/// The same for a store with its own limits, whose values older programs may be unable to read.
+constexpr uint32_t kStoreLimitsVersion = 3;
 constexpr size_t kPreambleBytes = 8 + 4 + 4 + 4;  // Magic, version, length and checksum of a body.
 constexpr size_t kHeaderBytesMax = 4 * limits::kKiB + registry::StoreSettings::kClientCaBytesMax;
 constexpr size_t kFrameBytes = 4 + 4;  // Length and checksum.
@@ -35,6 +37,11 @@ Status corrupt_at(uint64_t offset, std::string what) {
   return at_offset(offset, {StatusCode::kCorruption, std::move(what)});
 }
 
+uint32_t format_version_of(const StreamHeader& header) {
+  if (!header.store) return kVersion;
+  return header.store->settings.chosen_limits ? kStoreLimitsVersion : kStoreVersion;
+}
+
 /// A piece, or with the length 0 the end.
 void append_frame(size_t length, std::string_view body, std::string& out) {
   out += encode_fields(static_cast<uint32_t>(length), crc32c(body));
@@ -46,7 +53,7 @@ void append_frame(size_t length, std::string_view body, std::string& out) {
 void StreamWriter::header(const StreamHeader& header, std::string& out) const {
   std::string body = encode_fields(header.cluster, header.group, header.index, header.term);
   if (header.store) body += encode_fields(*header.store);
-  const uint32_t version = header.store ? kStoreVersion : kVersion;
+  const uint32_t version = format_version_of(header);
   const std::string preamble = encode_fields(kMagic, version, static_cast<uint32_t>(body.size()));
   out += preamble + encode_fields(crc32c(body, crc32c(preamble))) + body;
 }
@@ -113,7 +120,7 @@ Status StreamReader::take_header() {
   if (crc32c(all.substr(kPreambleBytes, size), crc32c(all.substr(0, kPreambleBytes - 4))) != crc) {
     return corrupt_at(0, "the header fails its checksum");
   }
-  if (version != kVersion && version != kStoreVersion) {
+  if (version < kVersion || version > kStoreLimitsVersion) {
     return at_offset(8, Status(StatusCode::kUnsupported,
                                "version " + std::to_string(version) +
                                    " of the format was written by a newer version of multiraft"));
@@ -122,7 +129,8 @@ Status StreamReader::take_header() {
   StreamHeader header;
   FieldDecoder io{body};
   io(header.cluster, header.group, header.index, header.term);
-  if (version == kStoreVersion) io(header.store.emplace());
+  if (version >= kStoreVersion) io(header.store.emplace());
+  io.require(version == format_version_of(header));
   if (!body.complete()) return corrupt_at(kPreambleBytes, "the header is malformed");
   header_ = header;
   at_ = kPreambleBytes + size;

@@ -47,6 +47,8 @@ void show_store(Session& session, const responses::Store& settings) {
                      {"compact after (s)", "compact_after_s"},
                      {"progress (s)", "progress_s"},
                      {"requests per second", "requests_per_s"},
+                     {"max txn ops", "max_txn_ops"},
+                     {"max request bytes", "max_request_bytes"},
                      {"snapshot format", "snapshot_format"},
                      {"restoring", "restoring"}},
                     store);

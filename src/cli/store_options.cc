@@ -46,6 +46,9 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
       {"compact-after", "SECONDS", "the store compacts revisions older than this (0: never)"},
       {"progress", "SECONDS", "interval of the store's progress notifications (default: 600)"},
       {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},
+      {"max-txn-ops", "N", "operations in one transaction of the store (default: 128)"},
+      {"max-request-bytes", "SIZE",
+       "size of one request that writes to the store (default: 1536KiB)"},
       {"snapshot-format", "FORMAT", "what `etcdctl snapshot save` gets: etcd or multiraft (etcd)"},
       {"client-ca", "FILE",
        "require TLS and a client certificate from this CA; a running store closes its connections "
@@ -58,12 +61,14 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
 Result<json::object> read_store_options(const Arguments& arguments) {
   MR_RETURN_IF_ERROR(check_quota_unit(arguments));
   MR_RETURN_IF_ERROR(check_history_unit(arguments));
-  constexpr std::array<std::pair<const char*, const char*>, 6> kFieldOfOption = {
+  constexpr std::array<std::pair<const char*, const char*>, 8> kFieldOfOption = {
       {{"etcd-port", "port"},
        {"quota-bytes", "quota_bytes"},
        {"compact-after", "compact_after_s"},
        {"progress", "progress_s"},
        {"rate", "requests_per_s"},
+       {"max-txn-ops", "max_txn_ops"},
+       {"max-request-bytes", "max_request_bytes"},
        {"first-revision", "first_revision"}}};
   json::object store;
   for (const auto& [option, field] : kFieldOfOption) {

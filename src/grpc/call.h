@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/memory_budget.h"
 #include "env/clock.h"
 
 namespace multiraft::grpc {
@@ -47,6 +48,12 @@ struct PiecePlan {
   size_t handler_bytes = 0;  ///< The memory that the handler holds meanwhile, besides the pieces.
 };
 
+/// The largest request that a service accepts.
+struct RequestBounds {
+  size_t message_bytes = size_t{2} << 20;  ///< Before and after decompression.
+  size_t json_bytes = size_t{3} << 20;     ///< For a gateway.
+};
+
 /// May be kept for any time. After its end, send(), finish() and set_reading() do nothing.
 class Call {
  public:
@@ -76,6 +83,8 @@ class Call {
   virtual bool has_window() const = 0;
   /// False if send() would find no memory for such a message now, but may find it later.
   virtual bool has_memory_for(size_t /*bytes*/) const { return true; }
+  /// The budget of the call's buffers, to which a handler may charge a large request. May be null.
+  virtual std::shared_ptr<MemoryBudget> budget() const { return nullptr; }
   /// Ends the call after the messages that are queued.
   virtual void finish(Code code, std::string_view text) = 0;
   /// While false, no message and no half-close is delivered, and the client is slowed down. The
@@ -113,6 +122,8 @@ class Service {
   virtual bool hands_over() const { return false; }
   /// True while it does not know yet whether it can serve its clients or should hand them over.
   virtual bool is_starting() const { return false; }
+  /// Transports ask for each request, so a change also reaches open connections.
+  virtual RequestBounds request_bounds() const { return {}; }
   /// A rate limit in front of the service has refused one of its calls.
   virtual void on_rate_limited() {}
 };

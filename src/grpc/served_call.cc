@@ -152,16 +152,17 @@ bool ServedCall::deliver_input(CallHandler& handler) {
     const size_t size = size_in_prefix(rest);
     const std::string_view encoding = rest[0] == 0 ? "" : metadata("grpc-encoding");
     const bool is_compressed = rest[0] == 1;
+    const size_t bytes_max = context_.service.request_bounds().message_bytes;
     if (rest[0] != 0 && !is_compressed) {
       finish(Code::kInternal, "grpc: the first byte of a message is neither 0 nor 1");
     } else if (is_compressed && (encoding.empty() || encoding == "identity")) {
       finish(Code::kInternal, "grpc: compressed flag set with identity or empty encoding");
     } else if (is_compressed && encoding != "gzip") {
       finish(Code::kUnimplemented, "grpc: the only supported grpc-encoding is gzip");
-    } else if (size > kReceivedMessageBytesMax) {
+    } else if (size > bytes_max) {
       finish(Code::kResourceExhausted, "grpc: received message larger than max (" +
                                            std::to_string(size) + " vs. " +
-                                           std::to_string(kReceivedMessageBytesMax) + ")");
+                                           std::to_string(bytes_max) + ")");
     } else if (rest.size() >= kPrefixBytes + size) {
       delivered_bytes_ += kPrefixBytes + size;
       const std::string_view message = rest.substr(kPrefixBytes, size);
@@ -175,15 +176,16 @@ bool ServedCall::deliver_input(CallHandler& handler) {
 }
 
 void ServedCall::deliver_compressed(CallHandler& handler, std::string_view compressed) {
-  const std::optional<std::string> message = gunzip(compressed, kReceivedMessageBytesMax);
+  const size_t bytes_max = context_.service.request_bounds().message_bytes;
+  const std::optional<std::string> message = gunzip(compressed, bytes_max);
   // A damaged message may have been long, too.
   unpacked_bytes_ += message ? message->size() : kUnpackedBytesPerTurn;
   admission::Meter::count(kUnpackCostPerByte * (message ? message->size() : kUnpackedBytesPerTurn));
   if (!message) return finish(Code::kInternal, "grpc: failed to decompress the received message");
-  if (message->size() > kReceivedMessageBytesMax) {
+  if (message->size() > bytes_max) {
     return finish(Code::kResourceExhausted,
                   "grpc: received message after decompression larger than max (" +
-                      std::to_string(kReceivedMessageBytesMax) + ")");
+                      std::to_string(bytes_max) + ")");
   }
   if (claim_memory(message->size())) handler.on_message(*message);
 }
@@ -246,6 +248,11 @@ void ServedCall::begin_pieces(const PiecePlan& plan) {
   if (plan.message_bytes > INT32_MAX) return finish(Code::kResourceExhausted, kTooLargeText);
   piece_plan_ = plan;
   claim_memory(0);
+}
+
+std::shared_ptr<MemoryBudget> ServedCall::budget() const {
+  // The context may be gone after release().
+  return is_released_ ? nullptr : context_.account.memory();
 }
 
 bool ServedCall::has_window() const { return !has_ended() && unsent_bytes_ < kCallWindowBytes; }

@@ -20,7 +20,6 @@ namespace multiraft::grpc {
 
 /// Before each message: one byte that says whether it is compressed, and four for its size.
 inline constexpr size_t kPrefixBytes = 5;
-inline constexpr size_t kReceivedMessageBytesMax = size_t{2} << 20;
 /// One read can hold dozens of compressed messages of the largest size. After unpacking this much,
 /// a call or connection lets others have the worker.
 inline constexpr size_t kUnpackedBytesPerTurn = size_t{256} << 10;
@@ -95,6 +94,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
   void begin_pieces(const PiecePlan& plan) override;
   bool has_window() const override;
   bool has_memory_for(size_t bytes) const override;
+  std::shared_ptr<MemoryBudget> budget() const override;
   void finish(Code code, std::string_view text) override;
   void set_reading(bool is_reading) override;
 

@@ -25,6 +25,12 @@ bool creates_stores(const CreateGroups& c) {
                      [](const NewGroup& group) { return group.store.has_value(); });
 }
 
+bool sets_request_limits(const CreateGroups& c) {
+  return std::ranges::any_of(c.groups, [](const NewGroup& group) {
+    return group.store && group.store->settings.chosen_limits;
+  });
+}
+
 bool has_targets(const CreateGroups& c) {
   return std::ranges::any_of(c.groups,
                              [](const NewGroup& group) { return group.target_voters != 0; });
@@ -170,13 +176,17 @@ struct CommandFields {
   void operator()(ChangeStore& c) {
     io(c.group, c.change.port, c.change.quota_bytes, c.change.compact_after_s, c.change.progress_s,
        c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
-    const auto has_more = [&c] {
-      return c.change.snapshot_format || c.precondition.kind != Precondition::Kind::kNone;
-    };
-    if (!continues(has_more())) return;
+    const auto has_precondition = [&c] { return c.precondition.kind != Precondition::Kind::kNone; };
+    if (!continues(c.change.snapshot_format || has_precondition() || c.change.sets_limits()))
+      return;
     io(c.change.snapshot_format);
-    last(c.precondition);
-    io.require(has_more());
+    if (!continues(has_precondition() || c.change.sets_limits())) {
+      return io.require(c.change.snapshot_format.has_value());
+    }
+    io(c.precondition);
+    if (!continues(c.change.sets_limits())) return io.require(has_precondition());
+    io(c.change.max_txn_ops, c.change.max_request_bytes);
+    io.require(c.change.sets_limits());
   }
   void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
   void operator()(RevokeKey& c) { io(c.revocation); }
@@ -310,6 +320,9 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (precondition_of(command)) return version_of(Feature::kConditionalChanges);
   const auto* creation = std::get_if<CreateGroups>(&command);
   const auto* update = std::get_if<ChangeStore>(&command);
+  if ((update && update->change.sets_limits()) || (creation && sets_request_limits(*creation))) {
+    return version_of(Feature::kStoreRequestLimits);
+  }
   if (update && update->change.snapshot_format) return version_of(Feature::kEtcdSnapshots);
   if (creation && has_managed_groups(*creation)) return version_of(Feature::kGrowingGroups);
   if (creation && has_snapshot_formats(*creation)) return version_of(Feature::kEtcdSnapshots);

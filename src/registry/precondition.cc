@@ -115,9 +115,12 @@ std::optional<uint64_t> etag_of(const GroupRecord& group) {
   // The serial numbers of founders are never used again.
   if (!group.store) return etag_of_fields(group.id, group.founders);
   const StoreSettings& s = group.store->settings;
-  return etag_of_fields(group.id, group.founders, s.port, s.quota_bytes, s.compact_after_s,
-                        s.progress_s, s.first_revision, s.client_ca, s.requests_per_s,
-                        group.store->restoring, group.store->snapshot_format);
+  const auto etag_with = [&](const auto&... more) {
+    return etag_of_fields(group.id, group.founders, s.port, s.quota_bytes, s.compact_after_s,
+                          s.progress_s, s.first_revision, s.client_ca, s.requests_per_s,
+                          group.store->restoring, group.store->snapshot_format, more...);
+  };
+  return s.chosen_limits ? etag_with(*s.chosen_limits) : etag_with();
 }
 
 const Precondition* precondition_of(const RegistryCommand& command) {

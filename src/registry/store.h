@@ -17,6 +17,18 @@ constexpr const char* format_name(SnapshotFormat format) {
   return format == SnapshotFormat::kEtcd ? "etcd" : "multiraft";
 }
 
+/// etcd's --max-txn-ops and --max-request-bytes, with its defaults.
+struct RequestLimits {
+  static constexpr uint32_t kTxnOpsMax = 100'000;
+  static constexpr uint32_t kRequestBytesMin = 1'024;
+  /// A key and its value must fit into one row of the key-value state machine, behind a header.
+  static constexpr uint32_t kRequestBytesMax = (uint32_t{8} << 20) - 1'024;
+
+  uint32_t max_txn_ops = 128;
+  uint32_t max_request_bytes = 1'536 * 1'024;
+  friend bool operator==(const RequestLimits&, const RequestLimits&) = default;
+};
+
 /// What an operator chooses.
 struct StoreSettings {
   static constexpr uint32_t kPortMax = 65'535;
@@ -33,6 +45,11 @@ struct StoreSettings {
   /// The authorities, as PEM, whose client certificates a secure cluster admits. Empty: none.
   std::string client_ca = {};
   uint32_t requests_per_s = 0;  ///< Calls that each node admits. 0: no limit.
+  /// Set from the first choice of a limit on, even after a return to the defaults, because the
+  /// store may then have values that replicas before cluster version 7 cannot read.
+  std::optional<RequestLimits> chosen_limits = {};
+
+  RequestLimits limits() const { return chosen_limits.value_or(RequestLimits()); }
   friend bool operator==(const StoreSettings&, const StoreSettings&) = default;
 };
 
@@ -61,7 +78,10 @@ struct StoreChange {
   std::optional<uint32_t> requests_per_s = {};
   bool ends_restoration = false;
   std::optional<SnapshotFormat> snapshot_format = {};
+  std::optional<uint32_t> max_txn_ops = {};
+  std::optional<uint32_t> max_request_bytes = {};
 
+  bool sets_limits() const { return max_txn_ops || max_request_bytes; }
   void apply_to(StoreSettings& settings) const;
   void apply_to(StoreRecord& store) const;
   friend bool operator==(const StoreChange&, const StoreChange&) = default;
@@ -73,11 +93,27 @@ std::string fault_of(const StoreSettings& settings);
 /// "HOST:PORT", with brackets around an IPv6 address.
 std::string store_address(const std::string& host, uint32_t port);
 
+template <class Io, MaybeConst<RequestLimits> T>
+void fields(Io& io, T& limits) {
+  io(limits.max_txn_ops, limits.max_request_bytes);
+}
+
 template <class Io, MaybeConst<StoreRecord> T>
 void fields(Io& io, T& store) {
+  constexpr uint8_t kRestoringFlag = 1;
+  constexpr uint8_t kLimitsFlag = 2;
+  auto flags = static_cast<uint8_t>((store.restoring ? kRestoringFlag : 0) |
+                                    (store.settings.chosen_limits ? kLimitsFlag : 0));
   io(store.settings.port, store.settings.quota_bytes, store.settings.compact_after_s,
      store.settings.progress_s, store.settings.first_revision, store.settings.client_ca,
-     store.settings.requests_per_s, store.id, store.epoch, store.version, store.restoring);
+     store.settings.requests_per_s, store.id, store.epoch, store.version, flags);
+  io.require(flags <= (kRestoringFlag | kLimitsFlag));
+  if constexpr (Io::kDecodes) {
+    store.restoring = (flags & kRestoringFlag) != 0;
+    store.settings.chosen_limits.reset();
+    if ((flags & kLimitsFlag) != 0) store.settings.chosen_limits = RequestLimits();
+  }
+  if (store.settings.chosen_limits) io(*store.settings.chosen_limits);
 }
 
 }  // namespace multiraft::registry

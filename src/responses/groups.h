@@ -57,6 +57,9 @@ struct Store {
   uint64_t progress_s = 0;
   uint64_t first_revision = 0;
   uint64_t requests_per_s = 0;
+  // A node of 0.5.0 has these limits, and does not report them.
+  uint64_t max_txn_ops = 128;
+  uint64_t max_request_bytes = 1'572'864;
   std::string snapshot_format{};
   std::optional<std::string> client_ca{};
   std::optional<bool> restoring{};
@@ -74,6 +77,8 @@ struct Store {
     io(kCount, "progress_s", self.progress_s);
     io(kCount, "first_revision", self.first_revision);
     io(kCount, "requests_per_s", self.requests_per_s);
+    io(kCount, "max_txn_ops", self.max_txn_ops);
+    io(kCount, "max_request_bytes", self.max_request_bytes);
     io(one_of("'etcd' 'multiraft'"), "snapshot_format", self.snapshot_format);
     io(kText, "client_ca", self.client_ca);
     io(kFlag, "restoring", self.restoring,

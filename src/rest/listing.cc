@@ -86,6 +86,8 @@ responses::Store store_response(const service::GroupInfo& group) {
                        .progress_s = settings.progress_s,
                        .first_revision = settings.first_revision,
                        .requests_per_s = settings.requests_per_s,
+                       .max_txn_ops = settings.limits().max_txn_ops,
+                       .max_request_bytes = settings.limits().max_request_bytes,
                        .snapshot_format = format_name(store.snapshot_format),
                        .client_ca = responses::unless_empty(settings.client_ca),
                        .endpoints = group.endpoints,

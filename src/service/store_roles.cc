@@ -22,8 +22,9 @@ std::string admin_effect(const ChangeStore& request, const registry::RegistryVie
   if (change.ends_restoration) return "this request ends a restore";
   const StoreRecord* store = view.store(request.group);
   // A store that this node does not know yet may have any settings.
-  const registry::StoreSettings present =
-      store != nullptr ? store->settings : registry::StoreSettings{.quota_bytes = 0};
+  const registry::StoreSettings unknown{.quota_bytes = 0,
+                                        .chosen_limits = registry::RequestLimits{0, 0}};
+  const registry::StoreSettings& present = store != nullptr ? store->settings : unknown;
   if (tightens(change.compact_after_s, present.compact_after_s)) {
     return "earlier compaction discards the store's old revisions";
   }
@@ -32,6 +33,10 @@ std::string admin_effect(const ChangeStore& request, const registry::RegistryVie
   }
   if (tightens(change.requests_per_s, present.requests_per_s)) {
     return "a lower requests_per_s can shut out the store's clients";
+  }
+  if (tightens(change.max_txn_ops, present.limits().max_txn_ops) ||
+      tightens(change.max_request_bytes, present.limits().max_request_bytes)) {
+    return "a lower max_txn_ops or max_request_bytes can stop the store's clients";
   }
   return {};
 }

@@ -53,6 +53,8 @@ def test_Creation_IsRepeatable_AndAPortHasOneStore(store_cluster):
         "progress_s": 600,
         "first_revision": 1,
         "requests_per_s": 0,
+        "max_txn_ops": 128,
+        "max_request_bytes": 1_572_864,
         "snapshot_format": "etcd",
         "endpoints": [f"http://{etcd_host(1)}:{port}"],
     }

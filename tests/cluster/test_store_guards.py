@@ -41,6 +41,13 @@ def test_Operator_MayLoosenLimits_ButNotTightenThem(secure, operator, tmp_path):
     assert change(store, **limits).status == 200
 
 
+def test_Operator_MayRaiseRequestLimits_ButNotLowerThem(secure, operator, tmp_path):
+    store = Store.create(secure, tenant=Tenant(tmp_path / "tenant"))
+    for name, default in (("max_txn_ops", 128), ("max_request_bytes", 1_572_864)):
+        for value, status in ((default - 1, 403), (default + 1, 200), (default, 403)):
+            assert change(store, operator, **{name: value}).status == status, (name, value)
+
+
 def test_PortOfAStore_GoesToAnotherOne_OnlyByAnAdmin(secure, operator, tmp_path):
     node, tenant = secure[1], Tenant(tmp_path / "tenant")
 

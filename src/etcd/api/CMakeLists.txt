@@ -31,9 +31,9 @@ target_link_libraries(mr_etcd_messages PUBLIC protobuf::libprotobuf PRIVATE mr_f
 target_compile_options(mr_etcd_messages PRIVATE -w -g0)
 
 mr_module(etcd_api FOLDER etcd/api
-  PUBLIC errors.h validation.h
-  SOURCES validation.cc
+  PUBLIC errors.h parse_cost.h validation.h
+  SOURCES parse_cost.cc validation.cc
   DEPS mr_etcd_messages
   PRIVATE_DEPS absl::btree)
 
-mr_test(etcd_api_test SOURCES validation_test.cc DEPS mr_etcd_api mr_base)
+mr_test(etcd_api_test SOURCES parse_cost_test.cc validation_test.cc DEPS mr_etcd_api mr_base)

@@ -20,8 +20,8 @@ Error check_put(const etcdserverpb::PutRequest& request) {
   return request.key().size() > kKeyBytesMax ? kKeyTooLong : Error();
 }
 
-Error check_size(const google::protobuf::Message& request) {
-  return request.ByteSizeLong() > kRequestBytesMax ? kRequestTooLarge : Error();
+Error check_size(const google::protobuf::Message& request, const Limits& limits) {
+  return request.ByteSizeLong() > limits.request_bytes ? kRequestTooLarge : Error();
 }
 
 Error check_txn(const TxnRequest& txn, int operations_max);
@@ -138,30 +138,30 @@ bool any_operation(const TxnRequest& txn, const Predicate& holds) {
 
 }  // namespace
 
-Error validate(const etcdserverpb::RangeRequest& request) {
+Error validate(const etcdserverpb::RangeRequest& request, const Limits& /*limits*/) {
   if (request.key().empty()) return kEmptyKey;
   const bool known = etcdserverpb::RangeRequest::SortOrder_IsValid(request.sort_order()) &&
                      etcdserverpb::RangeRequest::SortTarget_IsValid(request.sort_target());
   return known ? Error() : kInvalidSort;
 }
 
-Error validate(const etcdserverpb::PutRequest& request) {
+Error validate(const etcdserverpb::PutRequest& request, const Limits& limits) {
   const Error error = check_put(request);
-  return error ? error : check_size(request);
+  return error ? error : check_size(request, limits);
 }
 
-Error validate(const etcdserverpb::DeleteRangeRequest& request) {
-  return request.key().empty() ? kEmptyKey : check_size(request);
+Error validate(const etcdserverpb::DeleteRangeRequest& request, const Limits& limits) {
+  return request.key().empty() ? kEmptyKey : check_size(request, limits);
 }
 
-Error validate(const TxnRequest& request) {
-  if (const Error error = check_txn(request, kTxnOperationsMax)) return error;
+Error validate(const TxnRequest& request, const Limits& limits) {
+  if (const Error error = check_txn(request, limits.txn_operations)) return error;
   if (!writes(request)) return {};
   const bool is_simple =
       request.success_size() <= 1 && request.failure_size() <= 1 &&
       !any_operation(request, [](const RequestOp& each) { return each.has_request_txn(); });
   if (WrittenKeys all; !is_simple && !collect_writes(request, all)) return kDuplicateKey;
-  return check_size(request);
+  return check_size(request, limits);
 }
 
 Error validate(const etcdserverpb::LeaseGrantRequest& request) {

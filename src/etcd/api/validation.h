@@ -1,6 +1,6 @@
 #pragma once
 // What can be said about a request without the state of a store. Replicas repeat these checks when
-// they apply a command, so the limits are part of its format.
+// they apply a command, so the constants are part of its format.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,12 +13,18 @@
 namespace multiraft::etcd_api {
 
 inline constexpr size_t kKeyBytesMax = 4'000;
-/// For requests that write.
-inline constexpr size_t kRequestBytesMax = size_t{1'536} * 1'024;
-inline constexpr int kTxnOperationsMax = 128;
+inline constexpr size_t kRequestBytesMax = (size_t{8} << 20) - 1'024;
+inline constexpr int kTxnOperationsMax = 100'000;
 /// A shorter time to live is raised to this.
 inline constexpr int64_t kLeaseSecondsMin = 2;
 inline constexpr int64_t kLeaseSecondsMax = 9'000'000'000;
+
+/// Only the node that receives a request checks the limits of its store. Replicas learn of a new
+/// setting at different places in the store's log, so they check the highest possible limits.
+struct Limits {
+  int txn_operations = kTxnOperationsMax;
+  size_t request_bytes = kRequestBytesMax;  ///< For requests that write.
+};
 
 /// The keys that the fields `key` and `range_end` of a request mean.
 struct RequestedKeys {
@@ -36,10 +42,10 @@ struct RequestedKeys {
   }
 };
 
-Error validate(const etcdserverpb::RangeRequest& request);
-Error validate(const etcdserverpb::PutRequest& request);
-Error validate(const etcdserverpb::DeleteRangeRequest& request);
-Error validate(const etcdserverpb::TxnRequest& request);
+Error validate(const etcdserverpb::RangeRequest& request, const Limits& limits = {});
+Error validate(const etcdserverpb::PutRequest& request, const Limits& limits = {});
+Error validate(const etcdserverpb::DeleteRangeRequest& request, const Limits& limits = {});
+Error validate(const etcdserverpb::TxnRequest& request, const Limits& limits = {});
 Error validate(const etcdserverpb::LeaseGrantRequest& request);
 
 /// True if any branch puts or deletes. If not, the request needs no log entry.

@@ -36,10 +36,26 @@ TEST(Validation, Operations_OfEitherBranch_GetEtcdsErrors) {
 TEST(Validation, NestedOperations_ShareTheLimit) {
   TxnRequest txn = txn_of("success { request_txn {} }");
   TxnRequest& nested = *txn.mutable_success(0)->mutable_request_txn();
-  for (int i = 1; i < kTxnOperationsMax; ++i) nested.add_compare()->set_key("k");
-  EXPECT_FALSE(validate(txn));
-  nested.add_compare()->set_key("k");
-  EXPECT_EQ(validate(txn), kTooManyOperations);
+  for (const Limits limits : {Limits{.txn_operations = 128}, Limits()}) {
+    while (nested.compare_size() < limits.txn_operations - 1) nested.add_compare()->set_key("k");
+    EXPECT_FALSE(validate(txn, limits));
+    nested.add_compare()->set_key("k");
+    EXPECT_EQ(validate(txn, limits), kTooManyOperations);
+  }
+}
+
+TEST(Validation, Size_IsLimitedForEachKindOfWrite_ButNotForReads) {
+  const std::string key = "{ key: '" + std::string(2'000, 'k') + "' } ";
+  const TxnRequest txn =
+      txn_of("success { request_put " + key + "} failure { request_delete_range " + key + "}");
+  const auto expect_limited = [](const auto& request) {
+    EXPECT_FALSE(validate(request, {.request_bytes = request.ByteSizeLong()}));
+    EXPECT_EQ(validate(request, {.request_bytes = request.ByteSizeLong() - 1}), kRequestTooLarge);
+  };
+  expect_limited(txn);
+  expect_limited(txn.success(0).request_put());
+  expect_limited(txn.failure(0).request_delete_range());
+  EXPECT_FALSE(validate(txn_of("success { request_range " + key + "}"), {.request_bytes = 1'024}));
 }
 
 TEST(Validation, Key_MayBePutInBothBranches_ButNotBesideThem) {

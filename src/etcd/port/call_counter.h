@@ -20,6 +20,7 @@ class CallCounter final : public grpc::Service {
     return next_.start(std::move(call));
   }
   bool is_serving() const override { return next_.is_serving(); }
+  grpc::RequestBounds request_bounds() const override { return next_.request_bounds(); }
 
  private:
   grpc::Service& next_;

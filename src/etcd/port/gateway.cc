@@ -111,7 +111,8 @@ class GatewayConnection final : public grpc::Connection,
     if (phase_ == Phase::kLingering) input_.clear();
     if (phase_ == Phase::kIdle && !input_.empty()) {
       phase_ = Phase::kReading;
-      request_.emplace(context_.account.memory(), hosts_, env::peer_of(*socket_).is_tls);
+      request_.emplace(context_.account.memory(), context_.service.request_bounds().json_bytes,
+                       hosts_, env::peer_of(*socket_).is_tls);
       set_timer(kGatewayRequestNs);
     }
     if (phase_ == Phase::kReading) read_request();

@@ -6,13 +6,6 @@
 #include "http/parser.h"
 
 namespace multiraft::etcd {
-namespace {
-
-/// The largest message in base64, and space for names.
-constexpr size_t kGatewayBodyBytesMax = 3 * limits::kMiB;
-constexpr std::string_view kBodyTooLargeText = "the body is larger than 3 MiB";
-
-}  // namespace
 
 GatewayRequest::State GatewayRequest::read(std::string& input) {
   if (state_ == State::kHead) read_head(input);
@@ -35,7 +28,7 @@ void GatewayRequest::read_head(std::string& input) {
   http::RequestHead head;
   const http::HeadOutcome outcome = http::parse_head(bytes, head);
   if (!outcome.ok) return refuse(400, outcome.detail);
-  if (head.content_length.value_or(0) > kGatewayBodyBytesMax) return refuse(413, kBodyTooLargeText);
+  if (head.content_length.value_or(0) > body_bytes_max_) return refuse_size();
   method = head.method;
   if (!http::admits_proxied_clients(hosts_.network(), head)) {
     return refuse(
@@ -88,7 +81,7 @@ void GatewayRequest::read_body(std::string& input) {
   http::ChunkDecoder::Step step{Chunks::kNoMemory, 0};
   const bool has_memory = memory_.resize(body_.size() + input.size());
   if (has_memory && is_chunked_) {
-    step = chunks_.feed(input, body_, kGatewayBodyBytesMax);
+    step = chunks_.feed(input, body_, body_bytes_max_);
   } else if (has_memory) {
     const std::string_view part = std::string_view(input).substr(0, body_bytes_ - body_.size());
     if (body_.append(part)) {
@@ -105,10 +98,15 @@ void GatewayRequest::read_body(std::string& input) {
     case Chunks::kMalformed:
       return refuse(400, "the chunks of the body are malformed");
     case Chunks::kTooLarge:
-      return refuse(413, kBodyTooLargeText);
+      return refuse_size();
     case Chunks::kNoMemory:
       return refuse(503, "the calls on this port use all the memory that they may have");
   }
+}
+
+void GatewayRequest::refuse_size() {
+  refuse(413, "the body is larger than " + std::to_string(body_bytes_max_) +
+                  " bytes: send smaller requests, or raise the store's max_request_bytes");
 }
 
 void GatewayRequest::refuse(uint16_t status, std::string_view text) {

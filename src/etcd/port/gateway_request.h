@@ -22,8 +22,12 @@ class GatewayRequest {
   enum class State : uint8_t { kHead, kBody, kComplete, kRefused };
 
   /// `hosts` must outlive this object.
-  GatewayRequest(std::shared_ptr<MemoryBudget> memory, const http::HostNames& hosts, bool is_tls)
-      : hosts_(hosts), is_tls_(is_tls), memory_(std::move(memory)) {}
+  GatewayRequest(std::shared_ptr<MemoryBudget> memory, size_t body_bytes_max,
+                 const http::HostNames& hosts, bool is_tls)
+      : body_bytes_max_(body_bytes_max),
+        hosts_(hosts),
+        is_tls_(is_tls),
+        memory_(std::move(memory)) {}
 
   /// Removes from `input` what belongs to this request.
   State read(std::string& input);
@@ -42,14 +46,16 @@ class GatewayRequest {
 
   // -- With kRefused.
   uint16_t refusal_status = 0;
-  std::string_view refusal_text;
+  std::string refusal_text;
 
  private:
   void read_head(std::string& input);
   void read_metadata(std::string_view head);
   void read_body(std::string& input);
   void refuse(uint16_t status, std::string_view text);
+  void refuse_size();
 
+  const size_t body_bytes_max_;
   const http::HostNames& hosts_;
   const bool is_tls_;
   State state_ = State::kHead;

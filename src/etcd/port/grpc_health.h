@@ -19,6 +19,7 @@ class GrpcHealth final : public grpc::Service {
   ~GrpcHealth() override { executor_.cancel(timer_); }
 
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
+  grpc::RequestBounds request_bounds() const override { return next_.request_bounds(); }
 
  private:
   class HealthCall;

@@ -185,7 +185,9 @@ Status append_json_request(const protobuf::Descriptor& type, std::string_view js
   // enum, and only the text of an error tells the two apart. That text differs between versions of
   // protobuf, so enums are checked here whenever the option is needed.
   auto status = convert(false);
-  if (!status.ok()) {
+  // The check builds a tree of all values, so their number limits its memory.
+  constexpr ptrdiff_t kCheckedValuesMax = 1'600'000;
+  if (!status.ok() && std::ranges::count(json, ',') < kCheckedValuesMax) {
     boost::json::monotonic_resource memory;
     boost::json::parse_options limits;
     limits.max_depth = kJsonDepthMax;

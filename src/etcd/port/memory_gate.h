@@ -16,6 +16,7 @@ class MemoryGate final : public grpc::Service {
 
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
   bool is_serving() const override { return next_.is_serving(); }
+  grpc::RequestBounds request_bounds() const override { return next_.request_bounds(); }
 
  private:
   grpc::Service& next_;

@@ -23,6 +23,9 @@ class RateLimit final : public grpc::Service {
   void set_rate(uint32_t calls_per_s) { calls_per_s_ = calls_per_s; }
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
   bool is_serving() const override { return service_ != nullptr && service_->is_serving(); }
+  grpc::RequestBounds request_bounds() const override {
+    return service_ != nullptr ? service_->request_bounds() : grpc::RequestBounds();
+  }
 
  private:
   bool admits(std::string_view method);

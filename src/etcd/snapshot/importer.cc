@@ -284,9 +284,10 @@ class FileImporter final : public Importer {
     return for_each_live_key([&](std::string_view key, const Newest& newest) -> Status {
       MR_RETURN_IF_ERROR(check_limit(key.size(), etcd_api::kKeyBytesMax,
                                      [&] { return "the length of the key " + in_quotes(key); }));
-      MR_RETURN_IF_ERROR(check_limit(newest.value_bytes, etcd_api::kRequestBytesMax, [&] {
-        return "the size in bytes of the value of " + in_quotes(key);
-      }));
+      MR_RETURN_IF_ERROR(
+          check_limit(newest.value_bytes, etcd_api::kRequestBytesMax - key.size(),
+                      [&] { return "the size in bytes of the value of " + in_quotes(key); }));
+      contents_.largest_value_bytes = std::max(contents_.largest_value_bytes, newest.value_bytes);
       if (key == kKubernetesCompactionKey) contents_.may_rely_on_auto_compaction = false;
       is_current_[newest.record] = true;
       contents_.bytes_used += newest.head.history_bytes + row_overhead + key.size();

@@ -30,6 +30,7 @@ struct ImportOptions {
 struct Contents {
   int64_t revision = 1;
   uint64_t bytes_used = 0;  ///< What the rows take of a store's quota.
+  uint32_t largest_value_bytes = 0;
   /// Keys that name a lease which does not exist. They are imported without a lease.
   uint64_t keys_without_lease = 0;
   bool has_auth_enabled = false;

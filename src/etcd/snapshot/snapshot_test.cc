@@ -120,7 +120,7 @@ TEST_F(EtcdSnapshotTest, Limits_ApplyOnlyToCurrentVersions) {
   erase(std::string(5'000, 'k') + "2");
   EXPECT_THAT(refusal(), HasSubstr("the length of the key"));
   erase(std::string(5'000, 'k') + "1");
-  put("large", std::string(2 << 20, 'v'));
+  put("large", std::string(8 << 20, 'v'));
   EXPECT_THAT(refusal(), HasSubstr("value of \"large\" exceeds"));
   put("large", "no more");
   EXPECT_EQ(refusal(), "");

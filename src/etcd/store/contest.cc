@@ -61,7 +61,9 @@ class Contender : public UnaryHandler, private WatchSink {
     etcdserverpb::RangeRequest& range = *txn->add_success()->mutable_request_range();
     range.set_key(put.key());
     range.set_keys_only(true);
-    if (const Error error = etcd_api::validate(*txn)) return fail(error);
+    // The client has not chosen the number of operations, so only the size is limited.
+    const etcd_api::Limits limits{.request_bytes = store().limits().request_bytes};
+    if (const Error error = etcd_api::validate(*txn, limits)) return fail(error);
     propose_in_turn(mvcc::Kind::kTxn, std::move(txn), [this](const mvcc::Applied& applied) {
       if (applied.answer.error) return fail(applied.answer.error);
       MR_ASSERT(!own_.has_value());

@@ -30,7 +30,9 @@ std::unique_ptr<etcdserverpb::TxnRequest> if_still_there(const v3electionpb::Lea
 /// Replies with a `Response` that has only a header, or with `otherwise` if a comparison fails.
 template <class Response>
 void decide(Handler& handler, std::unique_ptr<etcdserverpb::TxnRequest> txn, Error otherwise) {
-  if (const Error error = etcd_api::validate(*txn)) return handler.fail(error);
+  if (const Error error = etcd_api::validate(*txn, handler.store().limits())) {
+    return handler.fail(error);
+  }
   handler.propose_in_turn(
       mvcc::Kind::kTxn, std::move(txn), [&handler, otherwise](const mvcc::Applied& applied) {
         if (applied.answer.error) return handler.fail(applied.answer.error);

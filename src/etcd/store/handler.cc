@@ -1,6 +1,8 @@
 #include "etcd/store/handler.h"
 #include "admission/controller.h"
+#include "admission/meter.h"
 #include "base/assert.h"
+#include "etcd/api/parse_cost.h"
 #include "etcd/store/write_size.h"
 
 namespace multiraft::etcd {
@@ -8,6 +10,16 @@ namespace {
 
 /// A waiting call takes about this much, besides its request.
 constexpr size_t kCallBytes = 1024;
+/// The store's memory for waiting calls is too small for the largest requests, so it counts only
+/// this much of each. The rest is charged to the port, as are the objects of a parsed request.
+constexpr size_t kHeldRequestBytesMax = size_t{2} << 20;
+/// Smaller requests are parsed without a look at their fields.
+constexpr size_t kMeasuredRequestBytesMin = size_t{16} << 10;
+
+constexpr Error kRequestExceedsMemory{
+    etcd_api::Code::kResourceExhausted,
+    "multiraft: the request needs more memory than this node gives to one store: send smaller "
+    "requests, or raise the node's -memory_mb"};
 
 }  // namespace
 
@@ -84,8 +96,30 @@ void Handler::reply(Reply reply) {
 }
 
 bool Handler::parse(std::string_view message, google::protobuf::Message& request) {
+  request_memory_.reset();
+  if (message.size() >= kMeasuredRequestBytesMin && !charge_request(message, request)) return false;
   if (request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return true;
   fail(etcd_api::kMalformed);
+  return false;
+}
+
+bool Handler::charge_request(std::string_view message, const google::protobuf::Message& request) {
+  const size_t object_bytes = etcd_api::object_bytes_of(*request.GetDescriptor(), message);
+  // This also bounds what each replica needs to parse the request again.
+  if (object_bytes > etcd_api::kObjectBytesMax) {
+    fail(etcd_api::kRequestTooLarge);
+    return false;
+  }
+  admission::Meter::count(object_bytes);
+  std::shared_ptr<MemoryBudget> budget = call_->budget();
+  if (budget == nullptr) budget = store_->memory();
+  const size_t bytes =
+      object_bytes + message.size() - std::min(message.size(), kHeldRequestBytesMax);
+  request_memory_ = MemoryCharge::take(budget, bytes);
+  if (request_memory_ != nullptr) return true;
+  store_->context().counters.calls_refused.add();
+  fail(bytes + message.size() > budget->total() ? kRequestExceedsMemory
+                                                : etcd_api::kTooManyRequests);
   return false;
 }
 
@@ -192,7 +226,7 @@ void Handler::on_cut_off() {
 
 void UnaryHandler::on_message(std::string_view message) {
   if (has_ended() || std::exchange(has_request_, true)) return;
-  if (hold(kCallBytes + message.size())) serve(message);
+  if (hold(kCallBytes + std::min(message.size(), kHeldRequestBytesMax))) serve(message);
 }
 
 void UnaryHandler::on_half_close() {

@@ -50,7 +50,8 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
     store_->fill(*response.mutable_header());
     reply({{}, response.SerializeAsString()});
   }
-  /// Fails the call if the message is malformed.
+  /// Fails the call if the message is malformed, or if there is no memory for its objects. That
+  /// memory is counted until the next request, or until this object goes.
   [[nodiscard]] bool parse(std::string_view message, google::protobuf::Message& request);
   /// Counts memory until this object goes. Fails the call if the store has no more.
   [[nodiscard]] bool hold(size_t bytes);
@@ -100,6 +101,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
 
  private:
   void fail_read(const Status& status);
+  bool charge_request(std::string_view message, const google::protobuf::Message& request);
 
   const std::shared_ptr<Store> store_;
   const std::shared_ptr<grpc::Call> call_;
@@ -107,6 +109,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   const admission::Account account_;
   std::unique_ptr<PieceSender> pieces_;
   size_t held_bytes_ = 0;
+  admission::Charge request_memory_;
   bool is_parked_ = false;
   bool is_released_ = false;
   bool has_proposed_ = false;

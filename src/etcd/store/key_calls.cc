@@ -31,7 +31,7 @@ template <class Request>
 std::unique_ptr<Request> parse_valid(Handler& handler, std::string_view message) {
   auto request = std::make_unique<Request>();
   if (!handler.parse(message, *request)) return nullptr;
-  if (const Error error = etcd_api::validate(*request)) {
+  if (const Error error = etcd_api::validate(*request, handler.store().limits())) {
     handler.fail(error);
     return nullptr;
   }

@@ -94,6 +94,23 @@ std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call
   return handler;
 }
 
+etcd_api::Limits Store::limits() const {
+  static_assert(registry::RequestLimits::kTxnOpsMax == etcd_api::kTxnOperationsMax);
+  static_assert(registry::RequestLimits::kRequestBytesMax == etcd_api::kRequestBytesMax);
+  const registry::RequestLimits chosen = status_.record.settings.limits();
+  return {static_cast<int>(chosen.max_txn_ops), chosen.max_request_bytes};
+}
+
+grpc::RequestBounds Store::request_bounds() const {
+  // As in etcd, a request that is slightly too large gets etcd's error instead of gRPC's.
+  constexpr size_t kMarginBytes = size_t{512} << 10;
+  // In JSON, bytes grow by a third, and the names of fields take space in each operation.
+  constexpr size_t kJsonOperationBytes = 128;
+  const registry::RequestLimits chosen = status_.record.settings.limits();
+  const size_t message_bytes = chosen.max_request_bytes + kMarginBytes;
+  return {message_bytes, message_bytes / 2 * 3 + kJsonOperationBytes * chosen.max_txn_ops};
+}
+
 void Store::on_rate_limited() {
   gauges_->calls.add();
   count(Refusal::kRate);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/lifetime.h"
+#include "etcd/api/validation.h"
 #include "etcd/mvcc/count_memo.h"
 #include "etcd/mvcc/machine.h"
 #include "etcd/store/context.h"
@@ -48,6 +49,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   bool is_serving() const override { return is_ready() && !is_cut_off_; }
   bool hands_over() const override { return is_leaving_ || strong_looks_missing_ > 0; }
   bool is_starting() const override { return !has_caught_up_ && !hands_over(); }
+  grpc::RequestBounds request_bounds() const override;
   void on_rate_limited() override;
 
   // -- For the owner.
@@ -62,7 +64,6 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   /// See host::ReadPermit::is_weak. Call it regularly, because the clients return only after the
   /// replica has kept up for some calls.
   void set_weak(bool is_weak);
-  bool is_leaving() const { return is_leaving_; }
   void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
   kv::StoreInterest interest() const;
   /// Only keeps the effects, because the host must not be called during a commit.
@@ -87,6 +88,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void park(Handler& handler);
   void count(Refusal refusal) { gauges_->refusals[static_cast<size_t>(refusal)].add(); }
   const StoreStatus& status() const { return status_; }
+  /// Every request must be validated with these before it is proposed.
+  etcd_api::Limits limits() const;
   /// The cluster id changes with the epoch, because a takeover may lower the Raft term. Under the
   /// same cluster id, Patroni would reject every response with the lower term as stale.
   Signature signature() const {
