@@ -64,6 +64,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   /// See host::ReadPermit::is_weak. Call it regularly, because the clients return only after the
   /// replica has kept up for some calls.
   void set_weak(bool is_weak);
+  bool is_leaving() const { return is_leaving_; }
   void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
   kv::StoreInterest interest() const;
   /// Only keeps the effects, because the host must not be called during a commit.
