@@ -112,4 +112,17 @@ describe("editors", () => {
     assert.deepEqual((await request).postDataJSON(), { etcd: { compact_after_s: 300 } });
     assert.equal((await node.ask("GET", "/v1/groups/9")).etcd.compact_after_s, 300);
   });
+
+  test("a store's limits for transactions and requests are shown and changed", async () => {
+    await tab.go("#/groups");
+    await tab.act("Create an etcd store",
+      { Number: "10", Port: String(await freePort()), "Operations per transaction": "5000" });
+    await tab.go("#/groups?id=10");
+    await tab.sees("5,000");
+    await tab.sees("1.5 MiB");
+    await tab.act("Change the limits", { "Bytes per request": "4194304" });
+    await tab.sees("4.0 MiB");
+    const { etcd } = await node.ask("GET", "/v1/groups/10");
+    assert.deepEqual([etcd.max_txn_ops, etcd.max_request_bytes], [5_000, 4_194_304]);
+  });
 });

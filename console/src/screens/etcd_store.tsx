@@ -11,18 +11,29 @@ import { Card, Facts, Notice } from "../parts/basics";
 
 type Settings = Api["Store"];
 
+/** The defaults of etcd. */
+const TXN_OPS_DEFAULT = 128;
+const REQUEST_BYTES_DEFAULT = 1_572_864;
+
 const limitFields = (now?: Settings): Field[] => [
   { name: "quota_bytes", label: "Quota in bytes", value: String(now?.quota_bytes ?? 2 ** 31) },
   { name: "compact_after_s", label: "Compact after seconds",
     value: String(now?.compact_after_s ?? 0), hint: "0: only its clients compact old revisions." },
   { name: "requests_per_s", label: "Requests per second", value: String(now?.requests_per_s ?? 0),
     hint: "At each node. 0: any number." },
+  { name: "max_txn_ops", label: "Operations per transaction",
+    value: String(now?.max_txn_ops ?? TXN_OPS_DEFAULT), hint: "Like --max-txn-ops of etcd." },
+  { name: "max_request_bytes", label: "Bytes per request",
+    value: String(now?.max_request_bytes ?? REQUEST_BYTES_DEFAULT),
+    hint: "Like --max-request-bytes of etcd." },
 ];
 
 const limitsOf = (values: Values) => ({
   quota_bytes: wholeNumber(values.quota_bytes, "The quota"),
   compact_after_s: wholeNumber(values.compact_after_s, "The age for compaction"),
   requests_per_s: wholeNumber(values.requests_per_s, "The number of requests"),
+  max_txn_ops: wholeNumber(values.max_txn_ops, "The number of operations"),
+  max_request_bytes: wholeNumber(values.max_request_bytes, "The size of a request"),
 });
 
 /** `groupFields` ask for the number and the members. */
@@ -102,6 +113,8 @@ export function StoreCard({ group, store }: { group: Api["Group"]; store: Settin
       Compaction:
         store.compact_after_s ? `after ${duration(store.compact_after_s * 1000)}` : "by clients",
       "Requests per second": store.requests_per_s ? count(store.requests_per_s) : "no limit",
+      "Operations per transaction": count(store.max_txn_ops),
+      "Size of a request": size(store.max_request_bytes),
     }} />
   </Card>;
 }
