@@ -36,6 +36,16 @@ const limitsOf = (values: Values) => ({
   max_request_bytes: wholeNumber(values.max_request_bytes, "The size of a request"),
 });
 
+/** A store with chosen request limits needs cluster version 7, so the defaults are left out. */
+function firstLimitsOf(values: Values) {
+  const { max_txn_ops: operations, max_request_bytes: bytes, ...others } = limitsOf(values);
+  return {
+    ...others,
+    max_txn_ops: operations === TXN_OPS_DEFAULT ? undefined : operations,
+    max_request_bytes: bytes === REQUEST_BYTES_DEFAULT ? undefined : bytes,
+  };
+}
+
 /** `groupFields` ask for the number and the members. */
 export const createStore = (groupFields: Field[]): Action => ({
   title: "Create an etcd store",
@@ -52,7 +62,7 @@ export const createStore = (groupFields: Field[]): Action => ({
     members: listOf(values.members).map((member) => wholeNumber(member, "A node")),
     etcd: {
       port: wholeNumber(values.port, "The port"),
-      ...limitsOf(values),
+      ...firstLimitsOf(values),
       client_ca: values.client_ca?.trim() ? values.client_ca : undefined,
     },
   }),
