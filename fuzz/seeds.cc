@@ -393,7 +393,10 @@ std::vector<registry::RegistryCommand> commands() {
       registry::DeleteBackup{"save"},
       registry::VoteMoved{GroupId(1), ReplicaId::make(NodeId(1), 2), ReplicaId::make(NodeId(2), 4)},
       registry::AbandonSuccessors{{NodeId(2)}, {NodeId(3)}, {NodeId(1)}},
-      registry::DeleteFeed{"all"}};
+      registry::DeleteFeed{"all"},
+      registry::ChangeStore{GroupId(1), {.max_txn_ops = 1'024, .max_request_bytes = 4'096}},
+      registry::UpdateRestore{.action = registry::UpdateRestore::Action::kReservePorts,
+                              .ports = {2379, 80}}};
 }
 
 void registry_seeds() {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "etcd/api/parse_cost.h"
 #include "etcd/mvcc/machine.h"
 #include "etcd/mvcc/reads.h"
 #include "etcd/mvcc/rows.h"
@@ -54,8 +55,11 @@ class Store {
     etcdserverpb::RangeRequest range;
     if (range.ParseFromArray(request.data(), size)) check(*read_range(rows_, range, &counts_));
     etcdserverpb::TxnRequest txn;
-    if (txn.ParseFromArray(request.data(), size) && !etcd_api::writes(txn)) {
-      check(*mvcc::read_txn(rows_, txn));
+    const size_t object_bytes = etcd_api::object_bytes_of(*txn.GetDescriptor(), request);
+    if (txn.ParseFromArray(request.data(), size)) {
+      const int operations = txn.compare_size() + txn.success_size() + txn.failure_size();
+      MR_ASSERT(object_bytes >= static_cast<size_t>(operations) * sizeof(etcdserverpb::RequestOp));
+      if (!etcd_api::writes(txn)) check(*mvcc::read_txn(rows_, txn));
     }
     check(*mvcc::read_hash(rows_, range.revision()));
     check(*mvcc::read_user(rows_, range.key()));

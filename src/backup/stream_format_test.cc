@@ -37,6 +37,18 @@ Status read(std::string_view bytes, size_t step, std::vector<std::string>* piece
   return reader.finish();
 }
 
+TEST(BackupStream, StoreWithRequestLimits_HasVersion3) {
+  StreamHeader header = kHeader;
+  header.store = registry::StoreRecord{{.chosen_limits = registry::RequestLimits{2, 1'024}}};
+  std::string bytes;
+  StreamWriter().header(header, bytes);
+  EXPECT_EQ(bytes[8], 3);
+  EXPECT_TRUE(bytes.ends_with(std::string("\x02\x02\0\0\0\0\x04\0\0", 9)));
+  StreamReader reader;
+  ASSERT_TRUE(reader.append(bytes, nullptr));
+  EXPECT_EQ(*reader.header(), header);
+}
+
 TEST(BackupStream, Encoded_GoldenBytes) {
   const std::string bytes = sample();
   EXPECT_EQ(bytes.substr(0, 16), std::string("MRMTBACK\x01\0\0\0\x20\0\0\0", 16));

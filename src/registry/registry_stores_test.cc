@@ -74,6 +74,76 @@ TEST(RegistryStores, FormerPorts_AreRecordedFromClusterVersion4On) {
   }
 }
 
+RegistryView saved_in_backup(Applied& apply) {
+  std::string bytes;
+  RegistryWriter(apply.registry.share(), RegistryWriter::Purpose::kBackup).next(SIZE_MAX, bytes);
+  return *RegistryReader::read(bytes);
+}
+
+UpdateRestore reserve(std::vector<uint32_t> ports) {
+  return {.action = UpdateRestore::Action::kReservePorts, .ports = std::move(ports)};
+}
+
+TEST(RegistryStores, FormerPorts_AreSavedAndReserved_FromClusterVersion7On) {
+  const SharedBytes bytes = encode_command(reserve({80, 81}));
+  EXPECT_EQ(auth::to_hex(bytes.view()),
+            "013206" + std::string(160, '0') + "020000005000000051000000");
+  EXPECT_EQ(*decode_command(bytes.view()), RegistryCommand(reserve({80, 81})));
+  for (const uint32_t version : {6U, 7U}) {
+    Applied apply;
+    apply(bootstrap(1, 1, {1, version}));
+    apply(new_store(7, 81));
+    apply(DeleteGroup{GroupId(7)});
+    EXPECT_EQ(apply(reserve({90, 80, 81, 90})).is_ok(), version == 7);
+    EXPECT_FALSE(apply(reserve({80})).changed);
+    EXPECT_FALSE(apply(reserve({70, 0})).is_ok());
+    EXPECT_FALSE(apply(reserve({70, 65'536})).is_ok());
+    EXPECT_TRUE(apply.view().restores().empty());
+    using Ports = std::vector<uint32_t>;
+    EXPECT_EQ(saved_in_backup(apply).former_ports().all(),
+              version == 7 ? Ports({80, 81, 90}) : Ports());
+  }
+}
+
+TEST(RegistryStores, RequestLimits_HaveTheDocumentedBytes_AndNeedClusterVersion7) {
+  CreateGroups creation = new_store(7, 80);
+  creation.groups.front().store->settings.chosen_limits = RequestLimits{2, 1'024};
+  const ChangeStore change{GroupId(8), {.max_request_bytes = 1'024}};
+  const ChangeStore guarded{GroupId(8), {.max_txn_ops = 2}, {Precondition::Kind::kExists}};
+  const auto hex = [](const RegistryCommand& c) { return auth::to_hex(encode_command(c).view()); };
+  EXPECT_TRUE(hex(creation).ends_with("00020200000000040000"));
+  EXPECT_EQ(hex(change),
+            "012d0800000000000000"
+            "0000000000000000"
+            "0000000000"
+            "000100040000");
+  EXPECT_EQ(hex(guarded),
+            "012d0800000000000000"
+            "0000000000000000"
+            "0200000000"
+            "010200000000");
+  for (const RegistryCommand& command :
+       {RegistryCommand(creation), RegistryCommand(change), RegistryCommand(guarded)}) {
+    EXPECT_EQ(*decode_command(encode_command(command).view()), command);
+    EXPECT_EQ(version_needed(command), 7U);
+  }
+}
+
+TEST(RegistryStores, RequestLimits_ChangeOneByOne_WithTheETag_AndAreSaved) {
+  Applied apply;
+  apply(bootstrap());
+  apply(new_store(7, 80));
+  const Precondition created{Precondition::Kind::kMatches, {*etag_of(apply.group(7))}};
+  EXPECT_TRUE(apply(ChangeStore{GroupId(7), {.max_txn_ops = 1'024}, created}).is_ok());
+  const StoreChange size{.max_request_bytes = 4'096};
+  EXPECT_EQ(apply(ChangeStore{GroupId(7), size, created}).code, RegistryCode::kPreconditionFailed);
+  EXPECT_TRUE(apply(ChangeStore{GroupId(7), size}).is_ok());
+  EXPECT_TRUE(apply(ChangeStore{GroupId(7), {.progress_s = 1}}).is_ok());
+  EXPECT_TRUE(apply(ChangeStore{GroupId(7), {.max_txn_ops = 100'001}}).text.ends_with("to 100000"));
+  EXPECT_EQ(saved_in_backup(apply).store(GroupId(7))->settings.limits(),
+            (RequestLimits{1'024, 4'096}));
+}
+
 TEST(RegistryStores, SnapshotFormat_NeedsClusterVersion4_AndIsThenEtcdsByDefault) {
   CreateGroups creation = new_store(8, 81);
   creation.groups.front().snapshot_format = SnapshotFormat::kMultiraft;

@@ -20,6 +20,27 @@ TEST_F(Writes, ThroughAFollower_AreThereWhenTheyAreAnswered) {
   }
 }
 
+TEST_F(Writes, BeyondTheLimitsThatOtherReplicasKnow_AreAppliedByAll) {
+  registry::StoreRecord raised = record_;
+  raised.settings.chosen_limits =
+      registry::RequestLimits{.max_txn_ops = 300, .max_request_bytes = 3 << 20};
+  at(1).set_record(raised);
+  etcdserverpb::TxnRequest txn;
+  for (int i = 0; i < 300; ++i) {
+    txn.add_success()->mutable_request_put()->set_key(std::to_string(i));
+  }
+  const std::string value(2 << 20, 'v');
+  EXPECT_EQ(outcome(start(0, "/etcdserverpb.KV/Txn", txn)), etcd_api::kTooManyOperations.text);
+  EXPECT_EQ(outcome(start_put(0, "large", value)), etcd_api::kRequestTooLarge.text);
+  EXPECT_EQ(outcome(start(1, "/etcdserverpb.KV/Txn", txn)), "");
+  EXPECT_EQ(outcome(start_put(1, "large", value)), "");
+  for (size_t i = 0; i < members_.size(); ++i) {
+    put(i, "barrier");
+    EXPECT_EQ(version_of(i, "299"), 1);
+    EXPECT_EQ(version_of(i, "large"), 1);
+  }
+}
+
 class Spans : public testing::SimStoreTest {
  protected:
   /// The transaction with which etcd's Go client takes the mutex `name`.
