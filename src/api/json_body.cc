@@ -1,7 +1,5 @@
 #include "api/json_body.h"
 
-#include <absl/strings/ascii.h>
-
 #include <algorithm>
 #include <boost/json/basic_parser_impl.hpp>
 #include <span>
@@ -34,37 +32,6 @@ void append_up_to(std::string& out, JsonView text, size_t bytes_max) {
   out.append(text.data(), std::min(text.size(), bytes_max - std::min(bytes_max, out.size())));
 }
 
-/// Says where the option of a write that a field names belongs. Empty for any other field.
-std::string_view advice_for_write_option(std::string name) {
-  struct Option {
-    std::string_view names;  ///< Each has a space on both sides.
-    std::string_view advice;
-  };
-  static constexpr Option kOptions[] = {
-      {" ttl ttls ttlsec ttlsecs ttlseconds ttlms ttlmillis timetolive expire expires expiry "
-       "expiration expirationttl expirationtime expireat expiresat expirein expiresin expireafter "
-       "expiresinms expiresinseconds expiresatms lease ",
-       "give the time to live in seconds, as in PUT /{group}?ttl=60"},
-      {" etag ifmatch ifnonematch ifexists ifnotexists ifabsent nx xx cas prevexist prevexists "
-       "previndex expectedetag expectedrevision expectedversion ",
-       "send the header If-Match or If-None-Match with PUT /{group}"},
-      {" if condition conditions compare prevvalue expectedvalue ifvalue keepttl ",
-       "use a transaction, POST /v1/groups/{group}/txn"},
-      {" idempotencykey ", "send the header Idempotency-Key with PUT /{group}"},
-      {" keybase64 valuebase64 ", "send the bytes with PUT /v1/groups/{group}/kv/{key}"}};
-  if (name.find(' ') != std::string::npos) return {};
-  std::erase_if(name, [](char c) { return c == '_' || c == '-'; });
-  absl::AsciiStrToLower(&name);
-  const std::string word = " " + name + " ";
-  for (const Option& option : kOptions) {
-    if (option.names.find(word) != std::string_view::npos) return option.advice;
-  }
-  return {};
-}
-
-/// What becomes of the fields that an object's parser does not know.
-enum class Unknown : uint8_t { kRefused, kSkipped, kSkippedUnlessWriteOption };
-
 /// A known field of an object. It has one of the four places for its value.
 struct Field {
   std::string_view name;
@@ -86,7 +53,7 @@ class ObjectHandler {
   static constexpr size_t max_key_size = static_cast<size_t>(-1);
   static constexpr size_t max_string_size = static_cast<size_t>(-1);
 
-  ObjectHandler(std::span<Field> fields, Unknown policy) : fields_(fields), policy_(policy) {}
+  explicit ObjectHandler(std::span<Field> fields) : fields_(fields) {}
 
   bool on_document_begin(Error&) { return true; }
   bool on_document_end(Error&) { return true; }
@@ -122,12 +89,7 @@ class ObjectHandler {
     field_ = found == fields_.end() ? nullptr : &*found;
     if (field_ == nullptr) {
       note_unknown(key);
-      const std::string_view advice =
-          policy_ == Unknown::kSkippedUnlessWriteOption ? advice_for_write_option(key) : "";
-      if (advice.empty()) return true;
-      return fail("the field " + in_quotes(key) +
-                      " would have no effect in this body: remove it, and " + std::string(advice),
-                  error);
+      return true;
     }
     if (field_->seen) return fail("the field " + in_quotes(key) + " appears twice", error);
     field_->seen = true;
@@ -200,18 +162,19 @@ class ObjectHandler {
   }
 
   const std::span<Field> fields_;
-  const Unknown policy_;
   Field* field_ = nullptr;  ///< Null: an unknown one.
   std::string key_;
   int depth_ = 0;
 };
 
-std::string parse_flat_object(std::string_view body, std::span<Field> fields, Unknown policy) {
+/// `advice` follows the refusal of an unknown field.
+std::string parse_flat_object(std::string_view body, std::span<Field> fields,
+                              std::string_view advice = {}) {
   const Result<std::string_view> unmarked = without_byte_order_mark(body);
   if (!unmarked) return "the body is not valid JSON: " + unmarked.status().message();
   const std::string_view text = *unmarked;
   if (text.empty()) return "the body is empty; it must be a JSON object";
-  json::basic_parser<ObjectHandler> parser(json::parse_options(), fields, policy);
+  json::basic_parser<ObjectHandler> parser(json::parse_options(), fields);
   Error error;
   const size_t used = parser.write_some(false, text.data(), text.size(), error);
   const ObjectHandler& found = parser.handler();
@@ -230,13 +193,13 @@ std::string parse_flat_object(std::string_view body, std::span<Field> fields, Un
     if (found.near_miss.empty()) return why;
     return why + " (the body has " + in_quotes(found.near_miss) + "; case matters)";
   }
-  if (policy != Unknown::kRefused || !found.unknown) return {};
-  return "the field " + in_quotes(*found.unknown) + " is not known";
+  if (!found.unknown) return {};
+  return "the field " + in_quotes(*found.unknown) + " is not known" + std::string(advice);
 }
 
 /// The first of the fields is the id of a node.
 std::string parse_object_with_id(std::string_view body, std::span<Field> fields) {
-  std::string wrong = parse_flat_object(body, fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(body, fields);
   const uint64_t id = *fields[0].number;
   if (!wrong.empty() || !fields[0].seen || (id >= 1 && id <= limits::kNodeIdMax)) return wrong;
   return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
@@ -272,7 +235,7 @@ std::string parse_object_with_span(std::string_view body, SpanFields& span,
       optional_text("start", start),   optional_text("start_base64", start),
       optional_text("end", end),       optional_text("end_base64", end)};
   const auto first_other = fields.insert(fields.end(), others.begin(), others.end());
-  std::string wrong = parse_flat_object(body, fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(body, fields);
   if (wrong.empty()) wrong = take_key_field(fields[0], fields[1], span.prefix);
   if (wrong.empty()) wrong = take_key_field(fields[2], fields[3], span.start);
   if (wrong.empty()) wrong = take_key_field(fields[4], fields[5], span.end);
@@ -293,7 +256,10 @@ std::string parse_put_body(std::string_view text, PutBody& out) {
   out.key.clear();
   out.value.clear();
   Field fields[] = {{"Key", "a string", &out.key}, {"Value", "a string", &out.value}};
-  return parse_flat_object(text, fields, Unknown::kSkippedUnlessWriteOption);
+  return parse_flat_object(
+      text, fields,
+      ": this body has only \"Key\" and \"Value\". Give a time to live as ?ttl=SECONDS, and a "
+      "condition in the header If-Match or If-None-Match");
 }
 
 std::string parse_new_group_body(std::string_view text, NewGroupBody& out) {
@@ -303,7 +269,8 @@ std::string parse_new_group_body(std::string_view text, NewGroupBody& out) {
       {.name = "GroupID", .type = "a whole number, 1 or more", .number = &out.group.value},
       {.name = "IDs", .type = "a list of node ids", .nodes = &out.nodes},
       {.name = "JoinAddr", .type = "a string", .text = &join_address, .required = false}};
-  std::string wrong = parse_flat_object(text, fields, Unknown::kSkipped);
+  std::string wrong =
+      parse_flat_object(text, fields, ": for other settings of a group, use POST /v1/groups");
   if (!wrong.empty()) return wrong;
   if (!out.group) return "the field \"GroupID\" is 0, which is the cluster's own registry";
   if (out.nodes.empty()) return "the field \"IDs\" is empty; a group needs at least one node";
@@ -352,7 +319,7 @@ std::string parse_snapshot_body(std::string_view text, SnapshotBody& out) {
 std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& ttl_seconds) {
   uint64_t seconds = 0;
   Field fields[] = {ttl_field(seconds)};
-  std::string wrong = parse_flat_object(object_or_empty(text), fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(object_or_empty(text), fields);
   ttl_seconds = fields[0].seen ? std::optional(seconds) : std::nullopt;
   return wrong;
 }
@@ -382,7 +349,7 @@ std::string parse_fence_change_body(std::string_view text, FenceBody& out) {
                     optional_text("note", note),
                     optional_text("phase", phase),
                     optional_text("replaces", out.replaces)};
-  std::string wrong = parse_flat_object(text, fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(text, fields);
   if (fields[1].seen) out.note = std::move(note);
   out.refuses_reads = phase == "all";
   if (!wrong.empty() || !fields[2].seen || out.refuses_reads || phase == "writes") return wrong;
@@ -400,7 +367,7 @@ std::string parse_consumer_body(std::string_view text, ConsumerCall call, Consum
     fields.push_back(optional_text("checkpoint", out.checkpoint));
     fields.push_back(optional_flag("idle", out.reports_idle));
   }
-  std::string wrong = parse_flat_object(object_or_empty(text), fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(object_or_empty(text), fields);
   // A client that has lost its position by mistake must not silently start again.
   for (const Field& field : fields) {
     if (wrong.empty() && field.seen && field.text != nullptr && field.text->empty()) {
@@ -413,7 +380,7 @@ std::string parse_consumer_body(std::string_view text, ConsumerCall call, Consum
 std::string parse_position_body(std::string_view text, std::string& position) {
   position.clear();
   Field fields[] = {{.name = "position", .type = "a string", .text = &position, .required = false}};
-  std::string wrong = parse_flat_object(object_or_empty(text), fields, Unknown::kRefused);
+  std::string wrong = parse_flat_object(object_or_empty(text), fields);
   // A client that has lost its position by mistake must not silently skip changes.
   if (wrong.empty() && fields[0].seen && position.empty()) return "the field \"position\" is empty";
   return wrong;

@@ -75,11 +75,8 @@ struct ConsumerBody {
 
 /// All functions return what is wrong, naming the field, or an empty string. The text must be one
 /// object of valid UTF-8 JSON: no lone surrogates, nothing after it, at most 32 levels deep.
-/// Repeated fields and wrong types are errors. The original interface ignores unknown fields,
-/// because all meaningful fields are required there, so that a misspelled name is noticed anyway.
-/// But parse_put_body() refuses a field such as "ttl", whose sender expects it to change the write.
-/// Below /v1, as in parse_member_body(), unknown fields are errors. `out` is reused memory; after
-/// an error its contents are undefined.
+/// Repeated fields and wrong types are errors. So are unknown fields, whose sender may expect
+/// them to change the request. `out` is reused memory; after an error its contents are undefined.
 std::string parse_put_body(std::string_view text, PutBody& out);
 std::string parse_new_group_body(std::string_view text, NewGroupBody& out);
 std::string parse_member_body(std::string_view text, MemberBody& out);

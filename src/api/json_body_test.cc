@@ -30,40 +30,17 @@ TEST(PutBody_Valid, GivesKeyAndValue) {
   EXPECT_EQ(body.key, "");
 }
 
-TEST(PutBody_UnknownFields_AreSkippedWhateverTheyHold, OnlyKeyAndValueCount) {
-  PutBody body;
-  EXPECT_EQ(
-      parse_put_body(
-          R"({"x":{"Key":"no","Value":[1]},"y":[{"Key":1}],"Key":"k","z":null,"Value":"v"})", body),
-      "");
-  EXPECT_EQ(body.key, "k");
-  EXPECT_EQ(body.value, "v");
-}
-
-TEST(PutBody_OptionOfAWrite, IsRefusedWithItsRoute) {
-  const auto wrong_with = [](const std::string& name) {
-    return wrong_put(R"({"Key":"k","Value":"v",")" + name + R"(":60})");
-  };
-  const std::pair<std::string, const char*> cases[] = {
-      {"ttl", "PUT /{group}?ttl="},
-      {"TTL", "?ttl="},
-      {"expires_at", "?ttl="},
-      {"ttlSeconds", "?ttl="},
-      {"ETag", "If-Match"},
-      {"If-None-Match", "If-Match"},
-      {"if", "/v1/groups/{group}/txn"},
-      {"keep_ttl", "/txn"},
-      {"Idempotency-Key", "header Idempotency-Key"},
-      {"value_base64", "/kv/{key}"}};
-  for (const auto& [name, advice] : cases) {
-    EXPECT_THAT(wrong_with(name), HasSubstr("\"" + name + "\" would have no effect"));
-    EXPECT_THAT(wrong_with(name), HasSubstr(advice));
+TEST(PutBody_UnknownField, IsRefusedWhateverItsNameAndValue) {
+  for (const std::string name : {"ttl", "lifetime", "onlyIfNew", "comment", "_", ""}) {
+    for (const char* value : {"60", "null", R"({"Key":"no","Value":[1]})"}) {
+      const std::string wrong =
+          wrong_put(R"({"Key":"k",")" + name + R"(":)" + value + R"(,"Value":"v"})");
+      EXPECT_THAT(wrong, HasSubstr("\"" + name + "\" is not known"));
+      EXPECT_THAT(wrong, HasSubstr("?ttl="));
+    }
   }
-  for (const char* harmless : {"", "_", "comment", "title", "throttle", "version", "ttl ttls"}) {
-    EXPECT_EQ(wrong_with(harmless), "") << harmless;
-  }
-  EXPECT_EQ(wrong_put(R"({"Key":"ttl","Value":"etag","labels":{"ttl":60}})"), "");
-  EXPECT_EQ(wrong_group(R"({"GroupID":2,"IDs":[1],"ttl":60})"), "");
+  EXPECT_EQ(wrong_put(R"({"Key":"ttl","Value":"etag"})"), "");
+  EXPECT_THAT(wrong_group(R"({"GroupID":2,"IDs":[1],"etcd":{}})"), HasSubstr("POST /v1/groups"));
 }
 
 TEST(PutBody_LargeValue, IsWhole) {

@@ -201,11 +201,12 @@ void RestHandler::resume_later(std::unique_ptr<Postponed> postponed) {
 
 std::string RestHandler::parse_query(const RouteMatch& path) {
   const bool is_v1 = path.route->path.starts_with("/v1/");
-  if (!is_v1 && path.family().subject != Subject::kGroupKeys) return {};
+  const bool ignores_unknown = !is_v1 && is_safe(path.route->method);
+  if (ignores_unknown && path.family().subject != Subject::kGroupKeys) return {};
   // A misspelled parameter would silently weaken the request. Reads of the short routes are the
   // exception, because they are linearizable by default, and browsers add parameters against
   // caches.
-  return query_.parse(path.query, path.route->query, !is_v1 && is_safe(path.route->method));
+  return query_.parse(path.query, path.route->query, ignores_unknown);
 }
 
 void RestHandler::call_handler(http::ExchangePtr exchange, const RouteMatch& path,

@@ -84,6 +84,17 @@ def test_ShortForm_ObeysIdempotencyKeysAndKnownParameters(node):
     assert "Multiraft-Expires-In" in node.request("GET", "/v1/groups/1/kv/k").headers
 
 
+def test_OriginalRoutes_RefuseWhatTheyWouldIgnore(node):
+    refusal = node.request("PUT", "/1", {"Key": "lease", "Value": "v", "lifetime": 60})
+    assert refusal.status == 400 and "?ttl=" in refusal.json()["detail"], refusal
+    assert node.read(1, "lease").status == 404
+    group = {"GroupID": 77, "IDs": [1]}
+    assert node.request("PUT", "/mgmt/groups", {**group, "etcd": {"port": 2379}}).status == 400
+    assert node.request("PUT", "/mgmt/groups?dry_run=1", group).status == 400
+    assert node.ask("GET", "/v1/groups/77").status == 404
+    assert node.ask("PUT", "/mgmt/groups", {**group, "JoinAddr": ":8080"}).status == 200
+
+
 def test_IdempotencyKey_IsRefusedWhereARepetitionWouldDoMore(node):
     once = {"Idempotency-Key": "admin"}
     first = node.request("GET", "/v1/ranges").json()["ranges"][0]["id"]
