@@ -90,6 +90,13 @@ std::string join_some(std::vector<std::string> items) {
   return absl::StrJoin(items, ", ");
 }
 
+bool has_valid_token(const Access& access, uint64_t now_ms) {
+  const auto is_valid = [now_ms](const auth::Token& token) { return !token.has_expired(now_ms); };
+  return std::ranges::any_of(access.users, [&is_valid](const auth::User& user) {
+    return std::ranges::any_of(user.tokens, is_valid);
+  });
+}
+
 bool has_client_ca(const Access& access) {
   return std::ranges::any_of(access.client_cas,
                              [](const auto& store) { return !store.second.empty(); });
@@ -153,6 +160,13 @@ Status Restorer::plan_access(const registry::RegistryView& former) {
     // Clients also know the stores that were created or moved after the restored state.
     collect_ports(view);
   }
+  // The cluster would refuse the tokens only after all keys were loaded.
+  if (has_valid_token(access_, now_ms()) && is_open(client_)) {
+    return {StatusCode::kConflict,
+            "the backup has tokens, which a cluster without security does not store. To keep them, "
+            "restore into a secure cluster. To leave out the users and their tokens, use " +
+                std::string(options_.user_flags.omit)};
+  }
   for (auto& [store, settings] : stores_) settings.client_ca = access_.client_cas.at(store);
   // A part needs revocations only for the clients of its stores, and the saved cluster has its own.
   if (is_part() &&
@@ -200,12 +214,6 @@ void Restorer::announce_access() {
   if (is_part() && !revocations_.empty()) {
     options_.warn("the revoked certificates of the backup (" + std::to_string(revocations_.size()) +
                   ") are revoked here too, so that the restored stores refuse them");
-  }
-  const auto has_tokens = [](const auth::User& user) { return !user.tokens.empty(); };
-  if (std::ranges::any_of(access_.users, has_tokens) && is_open(client_)) {
-    options_.warn(
-        "this cluster runs without security, so the restored tokens will not work once it is "
-        "secured. To keep them, restore into a secure cluster");
   }
   std::vector<std::string> withdrawn = list_withdrawn(saved_access_, access_, now_ms());
   if (!withdrawn.empty()) {

@@ -147,11 +147,6 @@ Exit run_token_create(Session& session, const Arguments& arguments) {
                         "the response has no token: is the endpoint a multiraft node?");
   }
   session.show(printable(answer->token) + "\n", answer.document);
-  if (session.peek(client_api::get_identity())->security == "off") {
-    session.complain(
-        "the node runs without security, so secure nodes will reject this token. Create tokens "
-        "after you have secured the cluster");
-  }
   return Exit::kOk;
 }
 

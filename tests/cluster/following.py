@@ -15,6 +15,12 @@ QUICKLY = ("--every", "100ms")
 SHORT = "--allow-short-keep"
 
 
+def as_admin(node: object) -> list[str]:
+    """The options of multiraftctl for a secure node. An open node and a relay need none."""
+    security = getattr(node, "security", None)
+    return ["--security-dir", str(security.path)] if security else []
+
+
 def if_known(programs: pathlib.Path, verb: str, flag: str) -> list[str]:
     """The flag of a backup command, unless these binaries are too old to have it."""
     words = [str(programs / "multiraftctl"), "backup", verb, "--help"]
@@ -34,7 +40,9 @@ class Location:
     """A directory or an S3 URL, with the options and the environment that it needs."""
 
     def __init__(self, name: object, logs: pathlib.Path, options: Iterable[object] = (),
-                 environment: Mapping[str, str] | None = None) -> None:
+                 environment: Mapping[str, str] | None = None,
+                 acts_as_admin: bool = False) -> None:
+        self.acts_as_admin = acts_as_admin
         self.words = [str(name), *map(str, options)]
         self.logs = logs
         self.bin = BIN  # The directory of multiraftctl.
@@ -52,7 +60,10 @@ class Location:
                 print(f"follower {follower.pid}:\n{self.log_of(follower)}")
 
     def command(self, nodes: Iterable[Node], verb: str) -> list[str]:
-        return [str(self.bin / "multiraftctl"), *ctl_words(nodes)[1:], "backup", verb, *self.words]
+        endpoints = list(nodes)
+        admin = as_admin(endpoints[0]) if self.acts_as_admin else []
+        return [str(self.bin / "multiraftctl"), *ctl_words(endpoints)[1:], *admin,
+                "backup", verb, *self.words]
 
     def follow(self, nodes: Iterable[Node], *options: str) -> "subprocess.Popen[bytes]":
         command = [*DEFAULT_SIGNALS, *self.command(nodes, "follow")]

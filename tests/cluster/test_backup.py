@@ -6,6 +6,7 @@ import subprocess
 import threading
 
 import pytest
+from following import as_admin
 from harness import BIN, STEADY, eventually
 
 ACCOUNTS = [f"account-{n}" for n in range(8)]
@@ -14,6 +15,8 @@ TOTAL = 100 * len(ACCOUNTS)
 
 def ctl(node, *arguments, status=0):
     command = [BIN / "multiraftctl", "--endpoints", node.url, *map(str, arguments)]
+    if "--security-dir" not in arguments:
+        command[1:1] = as_admin(node)
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == status, (arguments, done)
     return done.stdout if status == 0 else done.stderr

@@ -47,8 +47,8 @@ def proxy(node, decide):
             server.shutdown()
 
 
-def one_node(new_cluster):
-    return new_cluster(flags=STEADY).add(1).start().wait_ready()
+def one_node(new_cluster, security=None):
+    return new_cluster(flags=STEADY, security=security).add(1).start().wait_ready()
 
 
 def write(node, path):

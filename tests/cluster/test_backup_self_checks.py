@@ -58,7 +58,9 @@ def tokens_of(node: Node, name: str) -> list[str]:
 
 @pytest.mark.smoke
 def test_RevokedToken_IsSavedWithinSeconds_AndManyTokensCostFewSets(
-        new_cluster: NewCluster, node: Node, location: Location, tmp_path: pathlib.Path) -> None:
+        new_cluster: NewCluster, location: Location, tmp_path: pathlib.Path) -> None:
+    node = one_node(new_cluster, "strict")
+    location.acts_as_admin = True
     create_user(node, "ada")
     for _ in range(2):
         assert node.ask("POST", "/v1/auth/users/ada/tokens").status == 201
@@ -78,7 +80,9 @@ def test_RevokedToken_IsSavedWithinSeconds_AndManyTokensCostFewSets(
 
     eventually(is_saved, "a set before the next round for groups", 30, interval_s=0.5)
     follower.kill()
-    assert tokens_of(restored(new_cluster, location, "--add-users"), "ada") == [kept]
+    target = one_node(new_cluster, "strict")
+    location.run(target, "restore", "--yes", "--add-users")
+    assert tokens_of(target, "ada") == [kept]
     assert len(sets(tmp_path / "backup")) < 8
 
 

@@ -28,6 +28,10 @@ class History:
     leaked_token: str
 
 
+def location_at(directory: pathlib.Path, logs: pathlib.Path) -> Location:
+    return Location(directory, logs, acts_as_admin=True)
+
+
 def access_in(node: Node) -> dict[str, Any]:
     users = node.ask("GET", "/v1/auth/users").json()["users"]
     revocations = node.ask("GET", "/v1/auth/revocations").json()["revocations"]
@@ -41,13 +45,13 @@ def access_in(node: Node) -> dict[str, Any]:
 
 @pytest.fixture(scope="module")
 def history(new_shared_cluster: NewCluster) -> History:
-    node = one_node(new_shared_cluster)
+    node = one_node(new_shared_cluster, "strict")
     folder = node.state_dir.parent
     ctl(node, "put", "k", "v")
     for name in ("ann", "bob", "zoe"):
         ctl(node, "user", "set", name, "writer:*")
     kept, leaked = (node.ask("POST", "/v1/auth/users/ann/tokens").json()["id"] for _ in range(2))
-    with Location(folder / "backups", folder) as location:
+    with location_at(folder / "backups", folder) as location:
         follower = location.follow([node])
         before = location.next_point(node)
         follower.terminate()
@@ -82,10 +86,10 @@ def expected_access(history: History) -> dict[str, Any]:
 @pytest.mark.smoke
 def test_RestoreToAnEarlierTime_NeverWritesWithdrawnAccess_AndNamesIt(
         new_cluster: NewCluster, history: History, tmp_path: pathlib.Path) -> None:
-    node = one_node(new_cluster)
+    node = one_node(new_cluster, "strict")
     requests: list[str] = []
     with relay([node], lambda path, body: requests.append(f"{path} {body!r}")) as front:
-        said = Location(history.directory, tmp_path).run(
+        said = location_at(history.directory, tmp_path).run(
             front, "restore", "--at", history.before, "--add-users", "--yes").stderr
     assert access_in(node) == expected_access(history)
     for withdrawn in "the user bob", "grants of ann", history.leaked_token, LEAKED_KEY:
@@ -99,13 +103,13 @@ def test_RestoreToAnEarlierTime_NeverWritesWithdrawnAccess_AndNamesIt(
 
 def test_ResumedRestore_TakesBackWhatWasWithdrawnSinceItsFirstRun(
         new_cluster: NewCluster, history: History, tmp_path: pathlib.Path) -> None:
-    node = one_node(new_cluster)
+    node = one_node(new_cluster, "strict")
     words = ("restore", "--at", history.before, "--add-users", "--yes", "--continue")
     with relay([node], lambda path, _: path.endswith("/zoe") and (400, "bad_request")) as front:
-        Location(history.early_copy, tmp_path).run(front, *words, status=1)
+        location_at(history.early_copy, tmp_path).run(front, *words, status=1)
     assert history.leaked_token in access_in(node)["ann"] and "bob" in access_in(node)
     assert node.ask("DELETE", f"/v1/auth/users/ann/tokens/{history.kept_token}").status == 204
-    Location(history.directory, tmp_path).run(node, *words)
+    location_at(history.directory, tmp_path).run(node, *words)
     assert access_in(node) == expected_access(history) | {"ann": ["reader"]}
 
 
@@ -114,7 +118,7 @@ def test_DamagedNewestRegistry_IsRefused_UnlessAnOlderOneIsAccepted(
     directory = shutil.copytree(history.directory, tmp_path / "backups")
     newest = max(directory.glob("*/*/registry"), key=lambda path: path.parent.name)
     whole = newest.read_bytes()
-    node, location = one_node(new_cluster), Location(directory, tmp_path)
+    node, location = one_node(new_cluster, "strict"), location_at(directory, tmp_path)
     words = ("restore", "--at", history.before, "--add-users", "--yes")
     for damaged in whole[:-1], whole[:-20] + bytes([whole[-20] ^ 1]) + whole[-19:], None:
         newest.write_bytes(damaged) if damaged else newest.unlink()

@@ -28,7 +28,7 @@ def grants_by_user(node: Node) -> dict[str, tuple[str, int]]:
 @pytest.fixture(scope="module")
 def nights(new_shared_cluster: NewCluster) -> list[pathlib.Path]:
     """Two backups of a cluster with two users."""
-    node = one_node(new_shared_cluster)
+    node = one_node(new_shared_cluster, "strict")
     for name in ("shop", "tester"):
         ctl(node, "user", "set", name, "admin")
         ctl(node, "token", "create", name)
@@ -46,7 +46,7 @@ def nights(new_shared_cluster: NewCluster) -> list[pathlib.Path]:
 def test_ScriptThatAlwaysContinues_RestoresOnce_AndNeverMixesTwoBackups(
         new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
     monday, tuesday = nights
-    staging = one_node(new_cluster)
+    staging = one_node(new_cluster, "strict")
     restore(staging, monday, "--continue", "--add-users")
     ctl(staging, "del", "monday")
     ctl(staging, "user", "remove", "tester")
@@ -64,7 +64,7 @@ def test_ScriptThatAlwaysContinues_RestoresOnce_AndNeverMixesTwoBackups(
 
 def test_UnrelatedClusterInUse_NeedsEachPermission_AndKeepsItsUsers(
         new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
-    production = one_node(new_cluster)
+    production = one_node(new_cluster, "strict")
     ctl(production, "group", "create", 9, 1)
     ctl(production, "-g", 9, "put", "order", "paid")
     ctl(production, "user", "set", "shop", "monitor")
@@ -84,7 +84,7 @@ def test_UnrelatedClusterInUse_NeedsEachPermission_AndKeepsItsUsers(
 
 def test_Restore_RefusesWhatItWouldIgnoreOrCannotFind(
         new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
-    node = one_node(new_cluster)
+    node = one_node(new_cluster, "strict")
     assert "--group" in restore(node, nights[0], "--group", 7, status=2)
     assert "no users" in restore(node, nights[0], "--start", "m", "--add-users", status=4)
     assert "none of the chosen keys" in restore(node, nights[0], "--start", "x", status=3)
@@ -96,7 +96,7 @@ def test_Restore_RefusesWhatItWouldIgnoreOrCannotFind(
 
 def test_NewCluster_GetsTheSavedUsersOnlyByChoice(
         new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
-    node = one_node(new_cluster)
+    node = one_node(new_cluster, "strict")
     for flags in (), ("--continue",), ("--dry-run",):
         said = restore(node, nights[0], *flags, status=4)
         assert "--add-users" in said and "--no-users" in said
@@ -106,6 +106,16 @@ def test_NewCluster_GetsTheSavedUsersOnlyByChoice(
         restore(front, nights[0], "--no-users", status=1)
     assert "--no-users" in restore(node, nights[0], "--continue", status=4)
     restore(node, nights[0], "--continue", "--no-users")
+    assert contents(node)[b"monday"] == b"saved" and not grants_by_user(node)
+
+
+def test_OpenCluster_RefusesTokensBeforeItLoadsAKey(
+        new_cluster: NewCluster, nights: list[pathlib.Path]) -> None:
+    node = one_node(new_cluster)
+    said = restore(node, nights[0], "--add-users", status=4)
+    assert "secure cluster" in said and "--no-users" in said
+    assert not contents(node) and not states(node)
+    restore(node, nights[0], "--no-users")
     assert contents(node)[b"monday"] == b"saved" and not grants_by_user(node)
 
 
@@ -143,7 +153,8 @@ def test_RestoreAtTheStart_NeedsTheSameChoice(
     assert refused.returncode != 0 and "-restore_users=yes" in refused.stderr
     assert not (tmp_path / "state/node").exists()
     for choice, users in ("no", set()), ("yes", {"shop", "tester"}):
-        node = new_cluster(flags=STEADY).add(1, flags=[flag, f"-restore_users={choice}"])
+        cluster = new_cluster(flags=STEADY, security="strict")
+        node = cluster.add(1, flags=[flag, f"-restore_users={choice}"])
         assert grants_by_user(node.start().wait_ready()).keys() == users
 
 

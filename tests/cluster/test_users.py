@@ -576,25 +576,13 @@ def test_an_open_node_ignores_credentials_but_checks_host_names(new_cluster):
     assert node.request("PUT", "/v1/kv/k", b"v", foreign).status == 403
 
 
-def test_tokens_from_an_open_node_give_no_access_once_it_is_secure(new_cluster, tmp_path):
+def test_an_open_node_stores_no_token(new_cluster, tmp_path):
     cluster = new_cluster().start(1)
     node = cluster[1]
     set_grants(cluster, "eve", [{"role": "admin"}])
-    created, restored = new_token(cluster, "eve")["token"], "mrt_" + "ab" * 32
-    digest = hashlib.sha256(restored.encode()).hexdigest()
+    digest = hashlib.sha256(b"mrt_" + b"ab" * 32).hexdigest()
     stored = {"sha256": digest, "created_at": "2026-12-17T21:04:05.678Z"}
-    assert node.ask("PUT", f"/v1/auth/users/eve/tokens/{digest[:16]}", stored).status == 204
-    save = [BIN / "multiraftctl", "--endpoints", node.url, "backup", "save", tmp_path / "backup"]
-    subprocess.run(save, check=True)
-    assert node.stop() == 0
-
-    other = new_cluster(security="strict").start(1)
-    ctl(other, "backup", "restore", tmp_path / "backup", "--add-users", "--yes")
-    node.secure(other.security, "strict")
-    node.start().wait_ready()
-    for secured in (cluster, other):
-        valid = new_token(secured, "eve")["token"]
-        assert secured[1].ask("GET", "/v1/auth/whoami", None, bearer(valid)).status == 200
-        for token in (created, restored):
-            refusal = whoami(secured[1], bearer(token))
-            assert refusal.status == 401 and "without security" in refusal.json()["detail"], refusal
+    tokens = "/v1/auth/users/eve/tokens"
+    for refusal in node.ask("POST", tokens), node.ask("PUT", f"{tokens}/{digest[:16]}", stored):
+        assert refusal.status == 409 and "-security_dir" in refusal.json()["detail"], refusal
+    assert node.ask("GET", tokens).json()["tokens"] == []

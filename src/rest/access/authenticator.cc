@@ -1,6 +1,5 @@
 #include "rest/access/authenticator.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "api/credentials.h"
@@ -30,12 +29,6 @@ Identity users_not_known(const security::Policy& policy) {
 /// is behind. It is the only credential of an operator on a machine with a node directory.
 bool has_irrevocable_key(const env::Peer& peer, const security::Policy& policy) {
   return peer.is_node && !policy.check_revocable(peer.fingerprint).is_ok();
-}
-
-bool was_created_without_security(const auth::User& user, const std::string& hash) {
-  return std::ranges::any_of(user.tokens, [&hash](const auth::Token& token) {
-    return token.created_ms == kCreatedWithoutSecurityMs && token.hash == hash;
-  });
 }
 
 }  // namespace
@@ -83,13 +76,6 @@ Identity Authenticator::by_token(std::string_view authorization) const {
     const service::Users users = current_users();
     if (!users) return users_not_known(policy_);
     user = users->owner_of(hash, administration_.unix_ms());
-  }
-  if (user && was_created_without_security(*user, hash)) {
-    Identity refused = unknown_sender(
-        "the token was created or restored on a node without security, so it gives no access; an "
-        "admin can create a new one with multiraftctl token create");
-    refused.token_id = auth::id_of(hash);
-    return refused;
   }
   if (user && (!credentials->user || *credentials->user == user->name)) {
     return {.user = std::move(user), .token_id = auth::id_of(hash)};

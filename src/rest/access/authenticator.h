@@ -14,11 +14,6 @@
 
 namespace multiraft::rest {
 
-/// The auth::Token::created_ms of a token that a node without security has stored. Anybody who
-/// could reach that node may hold the token, so secure nodes reject it. It is not 0, because a
-/// restore cannot send that time.
-inline constexpr uint64_t kCreatedWithoutSecurityMs = 1;
-
 /// What a request and its connection say about the sender.
 struct Claim {
   const env::Peer& peer;

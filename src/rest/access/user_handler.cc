@@ -6,7 +6,6 @@
 #include "api/user_json.h"
 #include "http/uri.h"
 #include "responses/writer.h"
-#include "rest/access/authenticator.h"
 #include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/preconditions.h"
@@ -43,8 +42,14 @@ bool take_name(Call& call, std::string& name) {
   return status.is_ok();
 }
 
-void mark_if_open(const Context& context, auth::Token& token) {
-  if (context.security_mode() == security::Mode::kOff) token.created_ms = kCreatedWithoutSecurityMs;
+/// Anybody can reach a node without security, and would keep the token once the cluster is secure.
+bool may_add_token(Call& call) {
+  if (call.context.security_mode() != security::Mode::kOff) return true;
+  send_error(*call.exchange,
+             {StatusCode::kConflict,
+              "this node runs without security, so it needs no token and stores none: start it "
+              "with -security_dir first, as docs/security.md describes"});
+  return false;
 }
 
 /// `then` answers after the change has succeeded.
@@ -131,7 +136,7 @@ void list_tokens(Call& call) { describe_user(call, send_tokens); }
 
 void create_token(Call& call) {
   service::AddToken add;
-  if (!take_name(call, add.user)) return;
+  if (!take_name(call, add.user) || !may_add_token(call)) return;
   uint64_t ttl_seconds = 0;
   if (std::string wrong = api::parse_new_token_body(call.body, ttl_seconds); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
@@ -141,7 +146,6 @@ void create_token(Call& call) {
   const std::string secret = auth::token_text(random);
   const uint64_t now_ms = call.context.admin.unix_ms();
   add.token = {auth::hash_of(secret), now_ms, ttl_seconds > 0 ? now_ms + ttl_seconds * 1000 : 0};
-  mark_if_open(call.context, add.token);
   const responses::Token token = api::token_response(add.token);
   const responses::CreatedToken created{token.id, secret, token.created_at, token.expires_at};
   change_users(call, add,
@@ -150,13 +154,12 @@ void create_token(Call& call) {
 
 void restore_token(Call& call) {
   service::AddToken add;
-  if (!take_name(call, add.user)) return;
+  if (!take_name(call, add.user) || !may_add_token(call)) return;
   std::string wrong = api::parse_stored_token_body(call.body, add.token);
   if (wrong.empty() && auth::parse_id(call.path.item) != auth::id_of(add.token.hash)) {
     wrong.assign(kNotATokenId).append(", the first ones of its \"sha256\"");
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  mark_if_open(call.context, add.token);
   change_users(call, std::move(add), send_no_content);
 }
 

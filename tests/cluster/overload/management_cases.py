@@ -39,7 +39,8 @@ def many_users(bed: Testbed) -> None:
 
 def many_tokens(bed: Testbed) -> None:
     bed.prepare_once(many_users)
-    for _ in range(TOKENS):
+    # A node without security stores no token.
+    for _ in range(TOKENS if bed.cluster.security else 0):
         bed.ask("POST", "/v1/auth/users/u0/tokens")
 
 
@@ -210,7 +211,8 @@ USER_CASES: dict[str, Case] = {
     ],
     "DELETE /v1/auth/users/{name}": missing(ONE_CHANGE, "DELETE", "/v1/auth/users/none"),
     "GET /v1/auth/users/{name}/tokens": listing("/v1/auth/users/u0/tokens", many_tokens),
-    "POST /v1/auth/users/{name}/tokens": missing(ONE_CHANGE, "POST", "/v1/auth/users/none/tokens"),
+    "POST /v1/auth/users/{name}/tokens": Fixed(
+        ONE_CHANGE, sample("POST", "/v1/auth/users/none/tokens"), expected=("404", "409")),
     "PUT /v1/auth/users/{name}/tokens/{id}": Fixed(ONE_CHANGE),
     "DELETE /v1/auth/users/{name}/tokens/{id}": missing(
         ONE_CHANGE, "DELETE", f"/v1/auth/users/none/tokens/{'0' * 16}"),

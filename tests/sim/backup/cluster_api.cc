@@ -56,7 +56,7 @@ class Handler : private Route {
   bool is_keyspace_available() const { return cluster_.is_available({}); }
 
   std::optional<Response> serve_access() {
-    if (name() == "whoami") return respond(200, R"({"security":"off"})");
+    if (name() == "whoami") return respond(200, R"({"security":"strict"})");
     if (name() == "users") return path[4].empty() ? list_users() : serve_user(path[4]);
     if (name() != "revocations") return std::nullopt;
     if (request.method == "PUT")
