@@ -73,6 +73,7 @@ class Reporter {
 
   env::FileSystem& files_;
   const Depth depth_;
+  uint32_t cluster_version_ = 0;
   bool needs_logs_ = false;
   object out_;
   array logs_;
@@ -103,6 +104,7 @@ Status Reporter::node_file(const std::string& path) {
   if (!facts) return damaged_or(facts.status(), path);
   out_["node"] = to_json(*facts);
   needs_logs_ = facts->needs_its_logs();
+  cluster_version_ = facts->cluster_version;
   return Status::ok();
 }
 
@@ -281,7 +283,8 @@ Status Reporter::state_directory(const std::string& path) {
   out_["state_dir"] = path;
   MR_RETURN_IF_ERROR(node_file(path + "/node"));
   MR_RETURN_IF_ERROR(peers_file(path + "/peers"));
-  if (const Status whole = needs_logs_ ? host::check_logs_exist(files_, path) : Status::ok();
+  if (const Status whole =
+          needs_logs_ ? host::check_logs_exist(files_, path, cluster_version_) : Status::ok();
       !whole) {
     MR_RETURN_IF_ERROR(damaged_or(whole, path + "/log"));
   }

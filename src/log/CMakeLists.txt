@@ -1,7 +1,7 @@
 mr_module(log
-  PUBLIC batch.h entry_read.h footer.h format.h group_state.h index_runs.h log.h recovery.h
+  PUBLIC batch.h end_marker.h entry_read.h footer.h format.h group_state.h index_runs.h log.h recovery.h
          segment_maker.h segment_scanner.h segment_table.h tail.h verify.h writer.h
-  SOURCES batch.cc entry_read.cc footer.cc format.cc group_footer.cc group_read.cc group_state.cc
+  SOURCES batch.cc end_marker.cc entry_read.cc footer.cc format.cc group_footer.cc group_read.cc group_state.cc
           log_impl.cc log_open.cc log_stage.cc old_entries.cc record_writer.cc
           recovery.cc recovery_compare.cc recovery_footer.cc segment_collector.cc segment_maker.cc segment_scanner.cc segment_supply.cc
           verify.cc write_pipeline.cc writer.cc
@@ -13,7 +13,7 @@ mr_testing(mr_log_testing
   DEPS mr_log mr_env_sim)
 
 mr_test(log_test
-  SOURCES log_memory_test.cc log_read_test.cc log_segments_test.cc log_test.cc write_overlap_test.cc
+  SOURCES end_marker_test.cc log_memory_test.cc log_read_test.cc log_segments_test.cc log_test.cc write_overlap_test.cc
   DEPS mr_log_testing)
 mr_test(log_crash_test
   SOURCES log_crash_test.cc

@@ -109,10 +109,16 @@ Status LogImpl::adopt(RecoveredLog& found, SegmentMaker& maker) {
   }
   // A segment that was created in advance may be too small for the largest record if the configured
   // size has changed. It is then replaced.
-  while (segments.last_id() > found.last_segment) {
-    const Segment& last = segments.at(segments.last_id());
-    if (last.file->header.bytes == options_.segment_bytes) break;
-    MR_RETURN_IF_ERROR(files.remove(last.file->file->path()));
+  uint64_t kept = segments.last_id();
+  while (kept > found.last_segment &&
+         segments.at(kept).file->header.bytes != options_.segment_bytes) {
+    --kept;
+  }
+  // A process that was killed may not have synced the name of its newest segment.
+  MR_RETURN_IF_ERROR(files.sync_directory(options_.directory));
+  MR_RETURN_IF_ERROR(maker.mark_end(kept));
+  while (segments.last_id() > kept) {
+    MR_RETURN_IF_ERROR(files.remove(segments.at(segments.last_id()).file->file->path()));
     segments.pop_back();
   }
   for (uint64_t id = found.active_segment; id <= segments.last_id(); ++id) {

@@ -1,6 +1,7 @@
 #include "log/segment_maker.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/coverage.h"
 
@@ -14,6 +15,17 @@ constexpr uint64_t kZeroBytes = 512 * 1024;
 }  // namespace
 
 Result<std::shared_ptr<SegmentFile>> SegmentMaker::prepare(uint64_t id, Need need) {
+  if (!unmarked_ || unmarked_->header.id != id) {
+    auto made = make_segment(id, need);
+    if (!made) return made;
+    unmarked_ = std::move(*made);
+  }
+  // No batch may go into a segment whose absence would not be noticed.
+  MR_RETURN_IF_ERROR(end_.move_to(id));
+  return std::exchange(unmarked_, nullptr);
+}
+
+Result<std::shared_ptr<SegmentFile>> SegmentMaker::make_segment(uint64_t id, Need need) {
   Result<std::string> source = recycled_file();
   const bool recycled = source && !source->empty();
   if (source && source->empty()) source = zeroed_file(id, need);

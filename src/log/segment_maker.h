@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "env/env.h"
+#include "log/end_marker.h"
 #include "log/segment_table.h"
 #include "multiraft/status.h"
 
@@ -32,7 +33,8 @@ class SegmentMaker {
         directory_(std::move(directory)),
         segment_bytes_(segment_bytes),
         log_id_(log_id),
-        spares_max_(spares_max) {}
+        spares_max_(spares_max),
+        end_(env.file_system(), directory_) {}
 
   /// From now on prepare() also opens files for direct access.
   void use_direct() { direct_ = true; }
@@ -40,7 +42,12 @@ class SegmentMaker {
   /// Adds a file that recovery found and that contains nothing needed.
   void add_spare(std::string name) { spares_.push_back(std::move(name)); }
 
-  /// Returns a durable, empty segment with this id: a reused file, or a new one full of zeros.
+  /// Marks the newest segment that the log keeps. It must be durable, and later ones may be
+  /// deleted afterwards. Call it once, before the log is written to.
+  Status mark_end(uint64_t newest) { return end_.open(newest); }
+
+  /// Returns a durable, empty segment with this id, which the end marker names. It is a reused
+  /// file, or a new one full of zeros.
   /// Overwriting existing blocks costs half as much as allocating them with each write.
   Result<std::shared_ptr<SegmentFile>> prepare(uint64_t id, Need need = Need::kNow);
   /// The segment is no longer needed. Keeps its file for reuse, or deletes it if there are enough.
@@ -55,6 +62,7 @@ class SegmentMaker {
   static Status open_directly(env::FileSystem& files, SegmentFile& segment);
 
  private:
+  Result<std::shared_ptr<SegmentFile>> make_segment(uint64_t id, Need need);
   /// Writes a header into the file and gives it the segment's name.
   Result<std::shared_ptr<SegmentFile>> name_segment(const std::string& source, uint64_t id);
   Result<std::string> zeroed_file(uint64_t id, Need need);
@@ -68,6 +76,8 @@ class SegmentMaker {
   size_t spares_max_;
   bool direct_ = false;
   std::vector<std::string> spares_;
+  EndMarker end_;
+  std::shared_ptr<SegmentFile> unmarked_;  ///< It was made, but the marker could not be moved.
 };
 
 }  // namespace multiraft::log

@@ -15,7 +15,7 @@ namespace {
 
 Status check_logs(env::FileSystem& fs, const state_dir::NodeIdentity& identity) {
   if (!identity.facts().needs_its_logs()) return Status::ok();
-  return host::check_logs_exist(fs, identity.state_dir());
+  return host::check_logs_exist(fs, identity.state_dir(), identity.facts().cluster_version);
 }
 
 }  // namespace

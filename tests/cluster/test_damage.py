@@ -212,7 +212,7 @@ def test_OldSegment_WithAFlippedBit_IsRefusedAndHealsBothWays(new_cluster):
 
 
 @pytest.mark.parametrize("flags", [[], ["-force_new_cluster"]], ids=["plain", "forced"])
-@pytest.mark.parametrize("lost", ["", "0", "1", "1/*.seg", "workers"])
+@pytest.mark.parametrize("lost", ["", "0", "1", "1/*.seg", "1/*.end", "workers"])
 def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
     node = new_cluster(flags=["-log_segment_mb=13", "-workers=2"]).add(1).start().wait_ready()
     assert node.ask("POST", "/v1/groups", {"id": 2, "members": [1]}).status == 201
@@ -234,6 +234,35 @@ def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
         other.rename(path)
     assert node.start().wait_ready().read(2, "key").status == 200
     assert node.ask("GET", "/v1/cluster").json()["id"] == cluster_id
+
+
+def test_SingleNode_WithoutItsNewestSegments_IsRefused(new_cluster):
+    node = new_cluster(flags=FLAGS).add(1).start().wait_ready()
+    while len(segments(node)) < 3:
+        node.write(1, "filler", "x" * (1 << 20))
+    node.write(1, "last", "acknowledged")
+    node.kill()
+    aside = {path: node.state_dir.parent / path.name for path in segments(node)[1:]}
+    for path, other in aside.items():
+        path.rename(other)
+
+    status, out, _ = tool("verify", f"-state_dir={node.state_dir}")
+    assert status == 1 and max(aside).name in out
+    for _ in range(2):
+        assert node.start().wait_exit() == 3
+        assert max(aside).name in node.tail() and "copy it again" in node.tail()
+    for path, other in aside.items():
+        other.rename(path)
+    assert node.start().wait_ready().read(1, "last").text() == "acknowledged\n"
+
+
+def test_HeldUpgrade_NeedsNoEndMarkers(new_cluster):
+    node = new_cluster(flags=[*FLAGS, "-hold_cluster_version=6"]).add(1).start().wait_ready()
+    node.write(1, "key", "value")
+    node.kill()
+    (marker,) = node.state_dir.glob("log/0/*.end")
+    marker.unlink()
+    assert node.start().wait_ready().read(1, "key").status == 200
 
 
 def test_NodeFile_WithAFlippedBit_IsRefused(new_cluster):

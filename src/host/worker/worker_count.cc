@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/feature.h"
+#include "log/end_marker.h"
 #include "log/entry_read.h"
 #include "log/format.h"
 
@@ -12,14 +14,19 @@ constexpr uint32_t kWorkersMax = 64;
 
 std::string count_path(const std::string& state_dir) { return state_dir + "/log/workers"; }
 
+Status with_copy_advice(const Status& status) {
+  if (status.code() != StatusCode::kCorruption) return status;
+  return {status.code(), status.message() + ". If the state directory is a copy, copy it again"};
+}
+
 Status missing(const std::string& path, const std::string& what) {
-  return {StatusCode::kCorruption,
-          path + ": " + what + " is missing. If the state directory is a copy, copy it again"};
+  return with_copy_advice({StatusCode::kCorruption, path + ": " + what + " is missing"});
 }
 
 Status with_repair_advice(const Status& status) {
   if (status.code() != StatusCode::kCorruption) return status;
-  return {status.code(), status.message() + ". Otherwise " + std::string(log::kHowToHeal)};
+  return {status.code(), status.message() + ". Otherwise " + std::string(log::kHowToHeal) +
+                             ". A cluster of one node needs a backup: see docs/operate/backup.md"};
 }
 
 Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& state_dir) {
@@ -33,10 +40,8 @@ Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& sta
       count = count * 10 + static_cast<uint32_t>(c - '0');
   }
   if (count == 0 || count > kWorkersMax) {
-    return Status(
-        StatusCode::kCorruption,
-        path +
-            ": offset 0: not a number of workers. If the state directory is a copy, copy it again");
+    return with_copy_advice(
+        {StatusCode::kCorruption, path + ": offset 0: not a number of workers"});
   }
   return count;
 }
@@ -48,6 +53,19 @@ Result<bool> has_segment(env::FileSystem& fs, const std::string& directory) {
   return std::ranges::any_of(*names, [](const std::string& name) {
     return log::parse_segment_file_name(name).has_value();
   });
+}
+
+Status check_logs(env::FileSystem& fs, const std::string& state_dir, bool has_end_markers) {
+  const Result<uint32_t> count = stored_worker_count(fs, state_dir);
+  if (!count) return count.status();
+  for (uint32_t worker = 0; worker < *count; ++worker) {
+    const std::string directory = log_directory_of(state_dir, worker);
+    const Result<bool> exists = has_segment(fs, directory);
+    if (!exists) return exists.status();
+    if (!*exists) return missing(directory, "the log of worker " + std::to_string(worker));
+    if (has_end_markers) MR_RETURN_IF_ERROR(with_copy_advice(log::check_log_end(fs, directory)));
+  }
+  return Status::ok();
 }
 
 }  // namespace
@@ -75,20 +93,15 @@ std::string log_directory_of(const std::string& state_dir, uint32_t worker) {
   return state_dir + "/log/" + std::to_string(worker);
 }
 
-Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir) {
-  return with_repair_advice(check_logs_exist_without_advice(fs, state_dir));
+Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir,
+                        uint32_t cluster_version) {
+  // Until then an older release may have run here, which does not move the markers.
+  const bool has_end_markers = has_feature(cluster_version, Feature::kLogEnds);
+  return with_repair_advice(check_logs(fs, state_dir, has_end_markers));
 }
 
 Status check_logs_exist_without_advice(env::FileSystem& fs, const std::string& state_dir) {
-  const Result<uint32_t> count = stored_worker_count(fs, state_dir);
-  if (!count) return count.status();
-  for (uint32_t worker = 0; worker < *count; ++worker) {
-    const std::string directory = log_directory_of(state_dir, worker);
-    const Result<bool> exists = has_segment(fs, directory);
-    if (!exists) return exists.status();
-    if (!*exists) return missing(directory, "the log of worker " + std::to_string(worker));
-  }
-  return Status::ok();
+  return check_logs(fs, state_dir, /*has_end_markers=*/false);
 }
 
 uint32_t worker_of_group(GroupId group, uint32_t workers) {

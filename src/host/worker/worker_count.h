@@ -18,8 +18,11 @@ Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& stat
 std::string log_directory_of(const std::string& state_dir, uint32_t worker);
 
 /// For a node that has run as a member: kCorruption unless every worker still has a log. A worker
-/// would otherwise create an empty one, and its replicas would forget votes and writes. Blocks.
-Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir);
+/// would otherwise create an empty one, and its replicas would forget votes and writes. From
+/// Feature::kLogEnds on, each log must also have its newest segment. `cluster_version` is that of
+/// the node file, which is saved only after this release has opened the logs. Blocks.
+Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir,
+                        uint32_t cluster_version);
 /// The same for a directory of an old format, to which `multiraft-log repair` does not apply.
 Status check_logs_exist_without_advice(env::FileSystem& fs, const std::string& state_dir);
 
