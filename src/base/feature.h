@@ -78,6 +78,7 @@ enum class Feature : uint32_t {
   kMarkedPageTokens = 7,     ///< The page token of a scan says whether it read a snapshot.
   kLogEnds = 7,              ///< A state directory records the newest segment of each log.
   kGroupFloors = 7,          ///< A group that reuses a number starts above the earlier revisions.
+  kSuspectReplicas = 7,      ///< The registry marks the replicas whose state may be wrong.
   kRestoredPorts = 7,        ///< A restore brings back the former ports of stores.
   kStoreRequestLimits = 7,   ///< Each store limits its transactions and requests by own settings.
   kKeptResults = 7,          ///< Moves of ranges do not displace the result of a node's removal.

@@ -121,6 +121,8 @@ class Controller final : public host::HostListener {
   bool has_unfinished_restore() const { return registry_.has_unfinished_restore(); }
   /// The same for a fence around lost keys.
   bool has_lost_keys() const { return registry_.has_lost_keys(); }
+  /// The same for a group whose replicas differ.
+  bool has_differing_groups() const { return registry_.has_differing_groups(); }
   const ServingGate& serving_gate() const { return serving_gate_; }
 
   /// Starts a change that may take a while, and waits for its end as long as the options say.

@@ -4,27 +4,22 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/revision_clock.h"
 #include "kv/types.h"
 
 namespace multiraft::kv {
 
 /// More than a group can have been written to since its last known revision.
 inline constexpr uint64_t kRevisionsSkipped = uint64_t{1} << 40;
-/// Faster than any group can be written to. At this rate revisions stay below 2^53, which every
-/// language can count to, until 2089.
-inline constexpr uint64_t kRevisionsPerMs = 4096;
 
 /// `now_ms`: since 1970; also below.
 inline Revision revision_by_clock(uint64_t now_ms) {
-  constexpr uint64_t kYear2020Ms = 1'577'836'800'000;
-  return Revision((now_ms - std::min(now_ms, kYear2020Ms)) * kRevisionsPerMs);
+  return Revision(clock_revision(now_ms, kGroupRevisionsPerMs));
 }
 
-/// The same for an etcd store, which is written to more slowly. Its revisions keep 14 digits until
-/// 2051: some clients, such as those in Lua, send no more of a number.
+/// The same for an etcd store.
 inline Revision store_revision_by_clock(uint64_t now_ms) {
-  constexpr uint64_t kStoreRevisionsPerMs = 100;
-  return Revision(revision_by_clock(now_ms).value / kRevisionsPerMs * kStoreRevisionsPerMs);
+  return Revision(clock_revision(now_ms, kStoreRevisionsPerMs));
 }
 
 /// A floor above `highest` and all that can have followed it, if nobody knows when it was issued.
@@ -33,7 +28,7 @@ inline Revision revision_floor(Revision highest, uint64_t now_ms) {
   const Revision by_clock = revision_by_clock(now_ms);
   const Revision least = highest + kRevisionsSkipped;
   // The saved cluster was itself restored in the last days, or the clock is behind.
-  if (by_clock < least) return least + now_ms * kRevisionsPerMs % kRevisionsSkipped;
+  if (by_clock < least) return least + now_ms * kGroupRevisionsPerMs % kRevisionsSkipped;
   return by_clock;
 }
 

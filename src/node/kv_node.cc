@@ -19,6 +19,7 @@
 #include "service/admitted_write.h"
 #include "service/fence_gate.h"
 #include "service/history/write_holds.h"
+#include "service/trust_gate.h"
 #include "service/txn/lock_queue.h"
 #include "service/txn/reservation_gate.h"
 #include "upkeep/expiry_sweeper.h"
@@ -59,18 +60,6 @@ std::vector<NodeId> pacing_members(const registry::RegistryView& view, GroupId g
 
 uint64_t history_limit(const KvNodeOptions& options) {
   return limit_of("history bytes per range", options.history_bytes_max, 2 * limits::kKiB);
-}
-
-service::ReplicaTrust replica_trust(const registry::RegistryView& view, GroupId group,
-                                    NodeId node) {
-  using enum service::ReplicaTrust;
-  const registry::GroupRecord* record = view.group(group);
-  if (record == nullptr) return kTrusted;
-  const auto is_wrong_here = [node](const registry::MemberRecord& member) {
-    return member.differs && member.replica.node() == node;
-  };
-  if (std::ranges::any_of(record->members, is_wrong_here)) return kWrong;
-  return record->agreement == registry::Agreement::kNoMajority ? kTied : kTrusted;
 }
 
 }  // namespace
@@ -238,8 +227,8 @@ void KvNode::start_upkeep() {
       const auto view = node_.controller().view();
       const registry::GroupRecord* const group = view->group(id);
       const registry::MemberRecord* const member = group ? group->member_on(node) : nullptr;
-      return member != nullptr && member->voter && cluster::may_lead(*view, node) &&
-             !node_.reports().has_low_disk(node);
+      return member != nullptr && member->voter && !member->is_suspect &&
+             cluster::may_lead(*view, node) && !node_.reports().has_low_disk(node);
     };
     balancer_ = std::make_unique<upkeep::LeaderBalancer>(host, env_.clock(),
                                                          options_.balance_interval_ns, may_lead);
@@ -321,7 +310,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   context_.security_problems = process.security_problems;
   context_.expect_backup_ns = process.expect_backup_ns;
   context_.replica_trust = [this](GroupId group) {
-    return replica_trust(*node_.controller().view(), group, options_.id);
+    return service::trust_in(node_.controller(), group, options_.id);
   };
   context_.on_range_read = std::bind_front(&upkeep::RangeMeter::count_read, &ranges_.meter());
   context_.on_range_transaction =
@@ -437,9 +426,7 @@ KvNodeStats KvNode::stats() const {
   }
   stats.states_equal = comparer_.equal();
   stats.states_different = comparer_.different();
-  node_.controller().view()->for_each_group([&](const registry::GroupRecord& group) {
-    stats.groups_differing += group.differs() ? 1 : 0;
-  });
+  stats.groups_differing = node_.controller().view()->differing_count();
   return stats;
 }
 

@@ -273,7 +273,9 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
       version_(version_to_write(*view_, *view_->recovery_marks_, purpose)),
       groups_(view_->groups()),
       lacks_bare_epoch_(purpose == Purpose::kBackup && has_history_to_save(*view_)),
-      lacks_history_(purpose == Purpose::kSnapshot && has_history_section(*view_)),
+      lacks_group_marks_(purpose == Purpose::kSnapshot && has_group_marks(*view_)),
+      lacks_history_(lacks_group_marks_ ||
+                     (purpose == Purpose::kSnapshot && has_history_section(*view_))),
       lacks_details_(lacks_history_ ||
                      (purpose == Purpose::kSnapshot &&
                       std::ranges::any_of(*view_->backups(), &BackupRecord::has_details))),
@@ -339,6 +341,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   io(view_->epoch(), view_->is_written_, view_->fences());
   for (const BackupRecord& backup : *view_->backups()) io(backup.checks);
   for (const FeedRecord& feed : *view_->feeds()) io(feed.open_restart);
+  if (std::exchange(lacks_group_marks_, false)) write_group_marks(out);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -476,6 +479,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= kZonesVersion && in.remaining() > 0 && !read_history(in, view)) {
     return corrupt("malformed epoch, fences or checks of backups");
   }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_group_marks(in, view)) {
+    return corrupt("malformed deleted groups, floors or suspect replicas");
+  }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version !=
           version_to_write(view, *view.recovery_marks_, RegistryWriter::Purpose::kSnapshot) &&
@@ -486,24 +492,6 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   // Commands rely on the existence of group 0 once there is a cluster.
   if (view.empty() ? groups != 0 : !view.group(kRegistryGroup)) return corrupt("no group 0");
   return view;
-}
-
-Result<RegistryView> RegistryReader::read_change(const RegistryView& before,
-                                                 std::string_view entry) {
-  const Result<RegistryView> change = read(entry.substr(kImportedChange.size()));
-  if (!change || change->cluster_version_ != kFirstClusterVersion ||
-      before.cluster_version_ > kFirstClusterVersion || !change->lost_serials_.empty() ||
-      change->next_serial_ < before.next_serial_) {
-    return Status(StatusCode::kCorruption, "an imported change does not fit the registry");
-  }
-  RegistryView after = before;
-  after.cluster_ = change->cluster_;
-  after.cluster_version_ = change->cluster_version_;
-  after.next_serial_ = change->next_serial_;
-  after.version_ = change->version_;
-  after.nodes_ = change->nodes_;
-  change->for_each_group([&after](const GroupRecord& group) { after.put_group(group); });
-  return after;
 }
 
 }  // namespace multiraft::registry

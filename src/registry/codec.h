@@ -28,6 +28,7 @@ class RegistryWriter {
 
  private:
   void write_targets(ByteWriter& out) const;
+  void write_group_marks(ByteWriter& out) const;
 
   std::shared_ptr<const RegistryView> view_;
   uint32_t version_;
@@ -46,6 +47,7 @@ class RegistryWriter {
   bool keys_written_ = false;
   // -- These sections are still to be written.
   bool lacks_bare_epoch_;  ///< With empty sections before and after it.
+  bool lacks_group_marks_;
   bool lacks_history_;
   bool lacks_details_;
   bool lacks_consumers_;
@@ -77,12 +79,15 @@ class RegistryReader {
   static bool read_consumers(ByteReader& in, RegistryView& view);
   static bool read_backup_details(ByteReader& in, RegistryView& view);
   static bool read_history(ByteReader& in, RegistryView& view);
+  static bool read_group_marks(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };
 
-/// True if a snapshot needs its last section, which has the epoch, fences and checks of backups.
+/// True if a snapshot needs the section with the epoch, fences and checks of backups.
 bool has_history_section(const RegistryView& view);
+/// The same for the section with the deleted groups, floors and suspect replicas.
+bool has_group_marks(const RegistryView& view);
 
 /// Equal states have equal hashes.
 uint64_t hash_of(std::shared_ptr<const RegistryView> view);

@@ -71,7 +71,8 @@ bool RegistryReader::read_history(ByteReader& in, RegistryView& view) {
   }
   view.fences_ = std::make_shared<const FenceTable>(std::move(fences));
   view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
-  return has_history_section(view) && has_feature(view.cluster_version(), Feature::kEpochs);
+  return (has_history_section(view) || in.remaining() > 0) &&
+         has_feature(view.cluster_version(), Feature::kEpochs);
 }
 
 }  // namespace multiraft::registry

@@ -83,7 +83,10 @@ struct CommandFields {
     io(c.node, c.uuid, c.replaces, c.raft_address, c.api_address, c.initial_group, c.versions);
     unless_default(c.keeps_majorities);
   }
-  void operator()(CreateGroup& c) { io(c.group, c.nodes); }
+  void operator()(CreateGroup& c) {
+    io(c.group, c.nodes);
+    unless_default(c.created_ms);
+  }
   void operator()(AddMember& c) { io(c.group, c.node, c.voter); }
   void operator()(RemoveMember& c) { io(c.group, c.node); }
   void operator()(ReplicaRemoved& c) { io(c.group, c.replica); }
@@ -100,16 +103,18 @@ struct CommandFields {
     io(c.groups);
     // Stores, targets and formats follow the list of groups only if there are any, so that older
     // versions can read the other commands.
-    const bool has_formats = has_snapshot_formats(c) || has_managed_groups(c);
+    const bool has_marks = has_managed_groups(c) || c.created_ms != 0;
+    const bool has_formats = has_snapshot_formats(c) || has_marks;
     if (!continues(creates_stores(c) || has_targets(c) || has_formats)) return;
     for (NewGroup& group : c.groups) io(group.store);
     if (!continues(has_targets(c) || has_formats)) return io.require(creates_stores(c));
     for (NewGroup& group : c.groups) io(group.target_voters);
     if (!continues(has_formats)) return io.require(has_targets(c));
     for (NewGroup& group : c.groups) io(group.snapshot_format);
-    if (!continues(has_managed_groups(c))) return io.require(has_snapshot_formats(c));
+    if (!continues(has_marks)) return io.require(has_snapshot_formats(c));
     for (NewGroup& group : c.groups) io(group.is_managed);
-    io.require(has_managed_groups(c));
+    unless_default(c.created_ms);
+    io.require(has_managed_groups(c) || c.created_ms != 0);
   }
   void operator()(DeleteGroup& c) {
     io(c.group, c.now_ms);
@@ -156,6 +161,7 @@ struct CommandFields {
   }
   void operator()(RecordComparison& c) {
     io(c.group, c.version, c.members, c.agreement, c.differing, c.damaged);
+    unless_default(c.agreeing);
   }
   void operator()(RecordCopy& c) { io(c.group, c.node); }
   void operator()(GiveUpNodes& c) { io(c.nodes, c.successors); }
@@ -324,6 +330,14 @@ uint32_t version_needed(const RegistryCommand& command) {
     return version_of(Feature::kStoreRequestLimits);
   }
   if (update && update->change.snapshot_format) return version_of(Feature::kEtcdSnapshots);
+  if (creation && creation->created_ms != 0) return version_of(Feature::kGroupFloors);
+  if (const auto* one = std::get_if<CreateGroup>(&command); one && one->created_ms != 0) {
+    return version_of(Feature::kGroupFloors);
+  }
+  if (const auto* result = std::get_if<RecordComparison>(&command);
+      result && !result->agreeing.empty()) {
+    return version_of(Feature::kSuspectReplicas);
+  }
   if (creation && has_managed_groups(*creation)) return version_of(Feature::kGrowingGroups);
   if (creation && has_snapshot_formats(*creation)) return version_of(Feature::kEtcdSnapshots);
   if (creation && has_targets(*creation)) return version_of(Feature::kVoterTargets);

@@ -59,6 +59,7 @@ struct RegisterNode {
 struct CreateGroup {
   GroupId group;
   std::vector<NodeId> nodes;  ///< In any order.
+  uint64_t created_ms = 0;    ///< See CreateGroups.
   friend bool operator==(const CreateGroup&, const CreateGroup&) = default;
 };
 
@@ -169,6 +170,8 @@ void fields(Io& io, T& group) {
 /// Creates several groups. Each succeeds or fails by itself; see RegistryOutcome::groups.
 struct CreateGroups {
   std::vector<NewGroup> groups;
+  /// The time, for GroupRecord::floor. It must be 0 before Feature::kGroupFloors.
+  uint64_t created_ms = 0;
   friend bool operator==(const CreateGroups&, const CreateGroups&) = default;
 };
 
@@ -401,6 +404,9 @@ struct RecordComparison {
   /// For Agreement::kMinorityDiffers. Empty: members that have not reported must decide.
   std::vector<ReplicaId> differing;
   uint32_t damaged = 0;  ///< How many of those cannot read their state.
+  /// From Feature::kSuspectReplicas on, for Agreement::kMinorityDiffers: members that agree with
+  /// each other, while nobody or only a minority has reported another readable state.
+  std::vector<ReplicaId> agreeing = {};
   friend bool operator==(const RecordComparison&, const RecordComparison&) = default;
 };
 /// The node's replica has installed a snapshot; see MemberRecord::is_copy.

@@ -168,6 +168,7 @@ void RegistryEngine::publish(std::shared_ptr<const RegistryView> view) {
   view_.swap(view);
   has_stores_ = !view_->stores()->empty();
   has_unfinished_restore_ = view_->unfinished_restore() != nullptr;
+  has_differing_groups_ = view_->differing_count() > 0;
   has_lost_keys_ = view_->fences().held_by(kLossHolder) != nullptr;
 }
 

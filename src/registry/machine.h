@@ -32,6 +32,7 @@ class RegistryEngine final : public StateMachineEngine {
   bool has_stores() const { return has_stores_; }
   bool has_unfinished_restore() const { return has_unfinished_restore_; }
   bool has_lost_keys() const { return has_lost_keys_; }
+  bool has_differing_groups() const { return has_differing_groups_; }
 
  private:
   friend class RegistryStateMachine;
@@ -44,6 +45,7 @@ class RegistryEngine final : public StateMachineEngine {
   std::atomic<bool> has_stores_{false};
   std::atomic<bool> has_unfinished_restore_{false};
   std::atomic<bool> has_lost_keys_{false};
+  std::atomic<bool> has_differing_groups_{false};
   RegistryStateMachine* open_ = nullptr;
 };
 

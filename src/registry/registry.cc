@@ -401,8 +401,11 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
   if (member->voter != c.voter) return stale("the replica should have another role now");
   if (member->confirmed) return nothing_to_do();
   GroupRecord group = *found;
-  *find_member(group, c.replica) = {
-      .replica = c.replica, .voter = c.voter, .confirmed = true, .is_copy = member->is_copy};
+  *find_member(group, c.replica) = {.replica = c.replica,
+                                    .voter = c.voter,
+                                    .confirmed = true,
+                                    .is_copy = member->is_copy,
+                                    .is_suspect = member->is_suspect};
   if (group.takeover && group.takeover->to == c.replica) group.takeover.reset();
   edit().put_group(std::move(group));
   return done();
@@ -414,7 +417,7 @@ RegistryOutcome Registry::run(const CreateGroup& c) {
   if (c.group == kRegistryGroup) return invalid("group 0 is the registry");
   NewGroup group{c.group, {}};
   for (const NodeId node : c.nodes) group.members.push_back({node, Place::kVoter});
-  NewGroupOutcome made = create(group);
+  NewGroupOutcome made = create(group, c.created_ms);
   if (made.code != RegistryCode::kOk) return refuse(made.code, std::move(made.text));
   return made.created ? done() : nothing_to_do();
 }

@@ -111,6 +111,8 @@ class Registry {
   // -- registry_comparisons.cc
   RegistryOutcome run(const RecordComparison& command);
   RegistryOutcome run(const RecordCopy& command);
+  /// Passes the suspects of a range on to those that have its rows, or are about to get them.
+  void spread_suspects(const GroupRecord& range, const RecordComparison& result);
   void replace_differing(GroupRecord& group, const std::vector<ReplicaId>& differing);
   void distrust_all_groups();
   // -- registry_targets.cc
@@ -188,7 +190,7 @@ class Registry {
   /// Checks whether `group` may have these settings; the error says why not.
   RegistryOutcome judge_store(GroupId group, const StoreSettings& settings) const;
 
-  NewGroupOutcome create(const NewGroup& group);
+  NewGroupOutcome create(const NewGroup& group, uint64_t now_ms);
   /// `hands_over`: new voters may take over from all present ones.
   RegistryOutcome change_members(const ChangeMembers& command, bool hands_over);
   /// Checks whether the nodes can get these places; the error says why not.

@@ -3,6 +3,7 @@
 
 #include "base/range_groups.h"
 #include "registry/codec.h"
+#include "registry/replica_trust.h"
 #include "registry/testing/commands.h"
 
 namespace multiraft::registry {
@@ -34,6 +35,19 @@ class RegistryComparisons : public ::testing::Test {
     result.agreement = Agreement::kMinorityDiffers;
     result.differing = {apply_.replica(group, 3)};
     return result;
+  }
+  RecordComparison dispute_in(uint64_t group) {
+    RecordComparison result = comparison_of(apply_.group(group));
+    result.agreement = Agreement::kMinorityDiffers;
+    return result;
+  }
+  /// One character for each of the first nodes: + is trusted, - is wrong, and ? is tied.
+  std::string trust(uint64_t group, uint64_t nodes = 3) {
+    std::string marks;
+    for (uint64_t node = 1; node <= nodes; ++node) {
+      marks += "+?-"[static_cast<size_t>(trust_in(apply_.view(), GroupId(group), NodeId(node)))];
+    }
+    return marks;
   }
   void reserve_split() {
     const RecordComparison range = comparison_of(apply_.group(kRange));
@@ -73,6 +87,70 @@ TEST_F(RegistryComparisons, Minority_GetsASuccessorOnItsNode_WhichStaysInTheClus
   EXPECT_TRUE(apply_.group(1).differs());
   apply_(comparison_of(apply_.group(1)));
   EXPECT_FALSE(apply_.group(1).differs());
+}
+
+TEST_F(RegistryComparisons, Dispute_TrustsNobody_UntilAMajorityAgrees) {
+  apply_(dispute_in(1));
+  EXPECT_EQ(trust(1), "???");
+  EXPECT_EQ(apply_.view().differing_count(), 1U);
+  RecordComparison two_agree = dispute_in(1);
+  two_agree.agreeing = {apply_.replica(1, 1), apply_.replica(1, 2)};
+  apply_(two_agree);
+  EXPECT_EQ(trust(1), "++-");
+  apply_(third_differs(1));
+  apply_.confirm_all();
+  apply_.settle_all();
+  EXPECT_EQ(trust(1), "+++");
+  apply_(comparison_of(apply_.group(1)));
+  EXPECT_EQ(apply_.view().differing_count(), 0U);
+}
+
+TEST_F(RegistryComparisons, CopyOfASuspect_IsOneToo_AndClearsNobody) {
+  apply_(dispute_in(1));
+  apply_(testing::join(4));
+  EXPECT_EQ(trust(1, 4), "????");
+  apply_.settle_all();
+  apply_(RecordCopy{GroupId(1), NodeId(2)});
+  apply_(RecordCopy{GroupId(1), NodeId(4)});
+  RecordComparison copies_agree = dispute_in(1);
+  copies_agree.agreeing = {apply_.replica(1, 1), apply_.replica(1, 2), apply_.replica(1, 4)};
+  apply_(copies_agree);
+  EXPECT_EQ(trust(1, 4), "????");
+}
+
+TEST_F(RegistryComparisons, DamagedReplicaBesideOneThatIsDown_LeavesTheThirdTrusted) {
+  RecordComparison dispute = dispute_in(1);
+  dispute.agreeing = {apply_.replica(1, 1)};
+  apply_(dispute);
+  EXPECT_EQ(trust(1), "+++");
+}
+
+TEST_F(RegistryComparisons, WrongReplicaInASplit_IsNotTrustedInEitherHalf) {
+  reserve_split();
+  const GroupId offspring = apply_.group(kRange).range->offspring;
+  apply_(third_differs(kRange));
+  EXPECT_EQ(trust(kRange) + trust(offspring.value), "++-++-");
+  apply_(SplitDone{GroupId(kRange), offspring, "m", 2});
+  EXPECT_EQ(trust(kRange) + trust(offspring.value), "++-++-");
+}
+
+TEST_F(RegistryComparisons, ResultThatArrivesAfterASplit_ReachesTheNewRange) {
+  const RecordComparison late = third_differs(kRange);
+  reserve_split();
+  const GroupId offspring = apply_.group(kRange).range->offspring;
+  apply_(SplitDone{GroupId(kRange), offspring, "m", 2});
+  apply_(late);
+  EXPECT_EQ(trust(kRange) + trust(offspring.value), "++-++-");
+}
+
+TEST_F(RegistryComparisons, WrongReplicaInAMerge_IsNotTrustedInTheMergedRange) {
+  reserve_split();
+  const GroupId right = apply_.group(kRange).range->offspring;
+  apply_(SplitDone{GroupId(kRange), right, "m", 2});
+  ASSERT_TRUE(apply_(MergeRanges{GroupId(kRange)}).changed);
+  ASSERT_TRUE(apply_.group(kRange).range->is_locked());
+  apply_(third_differs(right.value));
+  EXPECT_EQ(trust(kRange) + trust(right.value), "++-++-");
 }
 
 TEST_F(RegistryComparisons, RepeatedResult_DoesNotReplaceTheSuccessor) {

@@ -48,7 +48,7 @@ std::string unfinished_deletion_text(const RegistryView& view, GroupId group) {
 
 }  // namespace
 
-NewGroupOutcome Registry::create(const NewGroup& wanted) {
+NewGroupOutcome Registry::create(const NewGroup& wanted, uint64_t now_ms) {
   const auto refused = [&](const RegistryOutcome& why) {
     return NewGroupOutcome{why.code, false, wanted.group, why.text};
   };
@@ -109,6 +109,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     GroupRecord found = *group;
     end_automatic_members(found, *group);
     found.store = new_store(take_serial(voters.front()));
+    found.floor = 0;  // The store has its revisions already.
     edit().put_group(std::move(found));
     return {RegistryCode::kOk, true, wanted.group, {}};
   }
@@ -135,6 +136,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
   group.is_managed = wanted.is_managed;
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
   if (wanted.store) group.store = new_store(group.founders.front());
+  group.floor = floor_of_new_group(*view_, group, now_ms);
   edit().put_group(std::move(group));
   return {RegistryCode::kOk, true, id, {}};
 }
@@ -143,7 +145,7 @@ RegistryOutcome Registry::run(const CreateGroups& c) {
   if (c.groups.empty()) return invalid("the request names no group");
   RegistryOutcome outcome;
   for (const NewGroup& group : c.groups) {
-    outcome.groups.push_back(create(group));
+    outcome.groups.push_back(create(group, c.created_ms));
     outcome.changed |= outcome.groups.back().created;
   }
   return outcome;
@@ -171,6 +173,10 @@ RegistryOutcome Registry::run(const DeleteGroup& c) {
     const RemainingReplica entry{c.group, member.replica};
     remaining->insert(std::lower_bound(remaining->begin(), remaining->end(), entry), entry);
     ++operation.steps_total;
+  }
+  if (has_feature(view_->cluster_version(), Feature::kGroupFloors)) {
+    auto deleted = std::make_shared<const DeletedGroups>(after_deletion(*view_, *found, c.now_ms));
+    edit().deleted_groups_ = std::move(deleted);
   }
   RegistryView& view = edit();
   view.remaining_ = std::move(remaining);

@@ -175,6 +175,7 @@ RegistryOutcome Registry::run(const MergeDecided& c) {
   left.range->end = right.range->end;
   left.agreement = std::max(left.agreement, right.agreement);
   inherit_copies(right, left);
+  inherit_suspects(right, left);
   left.range->version = merged_version(c.version, right.range->version);
   // In this order no key ever belongs to two ranges.
   edit().erase_group(right.id);

@@ -96,6 +96,8 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   if (parent.range->offspring) edit().erase_group(parent.range->offspring);
   parent.range->offspring = offspring.id;
   parent.range->offspring_term = c.term;
+  // The new range may serve before the registry hears of the split.
+  inherit_suspects(parent, offspring);
   edit().put_group(std::move(offspring));
   edit().put_group(std::move(parent));
   return done();
@@ -120,7 +122,8 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   offspring.range->sticky_until_ms = reserved->range->sticky_until_ms;
   parent.range = RangeRecord{parent.range->start, c.key, c.version};
   parent.range->sticky_until_ms = found->range->sticky_until_ms;
-  offspring.agreement = parent.agreement;
+  if (!has_suspects(offspring)) offspring.agreement = parent.agreement;
+  inherit_suspects(parent, offspring);
   inherit_copies(parent, offspring);
   replace_lost_members(offspring);
   // In this order no key ever belongs to two ranges.

@@ -164,6 +164,9 @@ void Registry::recover(GroupId id, ReplicaId survivor) {
     if (member.leaving || node == survivor.node() || !view_->node(node)) continue;
     add_member(group, take_serial(node), member.voter);
   }
+  // All of them continue with the survivor's state.
+  const MemberRecord* const source = former.member(survivor);
+  for (MemberRecord& member : group.members) member.is_suspect = source && source->is_suspect;
   group.takeover = Takeover{survivor, successor};
   if (group.store) group.store->epoch = group.store->version = new_lasting_version();
   edit().put_group(std::move(group));

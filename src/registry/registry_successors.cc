@@ -73,7 +73,8 @@ RegistryOutcome Registry::run(const VoteMoved& c) {
   const MemberRecord* to = found->member(c.to);
   if (to->leaving) MR_COVERAGE("registry: a cancellation comes too late for a successor");
   GroupRecord group = *found;
-  *find_member(group, c.to) = {.replica = c.to, .confirmed = true, .is_copy = to->is_copy};
+  *find_member(group, c.to) = {
+      .replica = c.to, .confirmed = true, .is_copy = to->is_copy, .is_suspect = to->is_suspect};
   if (group.takeover && group.takeover->to == c.to) group.takeover.reset();
   MemberRecord& former = *find_member(group, c.from);
   if (c.is_demotion) {

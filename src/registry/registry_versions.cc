@@ -32,6 +32,12 @@ RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
       has_feature(c.version, Feature::kRisingLoads)) {
     edit().is_written_ = true;
   }
+  if (!has_feature(view_->cluster_version(), Feature::kGroupFloors) &&
+      has_feature(c.version, Feature::kGroupFloors)) {
+    // Earlier releases have not recorded which groups they deleted.
+    edit().deleted_groups_ = std::make_shared<const DeletedGroups>(
+        DeletedGroups{.numbers = {}, .forgotten_through = GroupId(UINT64_MAX)});
+  }
   edit().cluster_version_ = c.version;
   return done();
 }

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "registry/command.h"
+#include "registry/replica_trust.h"
 #include "registry/types.h"
 #include "registry/view.h"
 
@@ -72,7 +73,9 @@ inline void add_member(GroupRecord& group, ReplicaId replica, bool voter) {
   const auto at =
       std::lower_bound(group.members.begin(), group.members.end(), replica,
                        [](const MemberRecord& m, ReplicaId wanted) { return m.replica < wanted; });
-  group.members.insert(at, MemberRecord{replica, voter, false, false});
+  // It gets its state from whichever member leads.
+  group.members.insert(
+      at, {.replica = replica, .voter = voter, .is_suspect = has_suspect_source(group)});
 }
 
 inline MemberRecord* find_member(GroupRecord& group, ReplicaId replica) {

@@ -60,6 +60,9 @@ struct MemberRecord {
   /// It has installed a snapshot since the members were last found equal. So it has the faults of
   /// its source, and agreeing with it proves nothing.
   bool is_copy = false;
+  /// From Feature::kSuspectReplicas on. A comparison has found that its state may be wrong, so it
+  /// serves no results until a later one finds it right. See replica_trust.h.
+  bool is_suspect = false;
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
 
@@ -142,6 +145,9 @@ struct GroupRecord {
   /// Only for an explicit group, from Feature::kGrowingGroups on. The cluster has chosen its
   /// members, so placement adds and replaces them. It excludes `is_automatic`.
   bool is_managed = false;
+  /// Only for an explicit group, from Feature::kGroupFloors on. Its revisions start here, because
+  /// an earlier group may have issued lower ones (deleted_groups.h). 0: they start from 1.
+  uint64_t floor = 0;
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }

@@ -304,6 +304,8 @@ void RegistryView::put_group(GroupRecord group) {
   if (before) mark_departures(*before, record.get());
   index_range(before, *record);
   index_store(before, record.get());
+  if (before && before->differs()) --differing_count_;
+  if (record->differs()) ++differing_count_;
   Bucket bucket = *buckets_[index];
   const auto at = std::lower_bound(bucket.begin(), bucket.end(), record->id,
                                    [](const auto& g, GroupId wanted) { return g->id < wanted; });
@@ -322,6 +324,7 @@ void RegistryView::erase_group(GroupId id) {
   mark_departures(*record, nullptr);
   count_groups(record, nullptr);
   index_store(record, nullptr);
+  if (record->differs()) --differing_count_;
   if (record->range && !record->is_reserved()) ranges_.erase(record->range->start);
   auto& bucket = buckets_[bucket_of(id)];
   Bucket rest = *bucket;

@@ -15,6 +15,7 @@
 #include "multiraft/types.h"
 #include "placement/rule.h"
 #include "registry/backup.h"
+#include "registry/deleted_groups.h"
 #include "registry/epoch.h"
 #include "registry/feed.h"
 #include "registry/fence.h"
@@ -65,6 +66,9 @@ class RegistryView {
   const NodeRecord* node(NodeId id) const;
   const GroupRecord* group(GroupId id) const;
   size_t group_count() const { return group_count_; }
+  /// The number of groups for which GroupRecord::differs() is true.
+  size_t differing_count() const { return differing_count_; }
+  const DeletedGroups& deleted_groups() const { return *deleted_groups_; }
   /// All groups, including group 0, sorted by id.
   std::vector<const GroupRecord*> groups() const;
   /// Up to `limit` groups from the id `from` on. Takes time only for those.
@@ -194,6 +198,8 @@ class RegistryView {
   std::shared_ptr<const std::vector<NodeRecord>> nodes_;
   std::array<std::shared_ptr<const Bucket>, kBuckets> buckets_;
   size_t group_count_ = 0;
+  size_t differing_count_ = 0;
+  std::shared_ptr<const DeletedGroups> deleted_groups_ = std::make_shared<const DeletedGroups>();
   /// Number of replicas on a node.
   struct Counts {
     size_t groups = 0;

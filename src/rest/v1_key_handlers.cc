@@ -85,6 +85,14 @@ std::string take_read_options(const Call& call, service::ReadOptions& options) {
   }
   const std::string* const staleness = call.query.find("max_staleness");
   const std::string* const min_index = call.query.find("min_index");
+  if (std::string wrong = call.query.take_flag("unverified", options.is_unverified);
+      !wrong.empty()) {
+    return wrong;
+  }
+  if (options.is_unverified && (options.consistency != service::Consistency::kLocal ||
+                                staleness != nullptr || min_index != nullptr)) {
+    return "\"unverified\" needs consistency=local, without \"max_staleness\" and \"min_index\"";
+  }
   if (staleness == nullptr && min_index == nullptr) return {};
   if (options.consistency != service::Consistency::kLocal) {
     return "\"max_staleness\" and \"min_index\" are allowed only with consistency=local";

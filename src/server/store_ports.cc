@@ -6,6 +6,7 @@
 #include "cluster/replication/replication_view.h"
 #include "http/uri.h"
 #include "nodes/port_problems.h"
+#include "registry/replica_trust.h"
 
 namespace multiraft::server {
 namespace {
@@ -54,7 +55,8 @@ std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId grou
     for (const registry::MemberRecord& member : record->members) {
       const registry::NodeRecord* other = view->node(member.replica.node());
       if (other == nullptr || other->id == self || other->etcd_host.empty()) continue;
-      if (rank_of(member) != rank || member.differs || (is_leaving && member.leaving)) continue;
+      if (rank_of(member) != rank || (is_leaving && member.leaving)) continue;
+      if (registry::trust_in(*view, group, other->id) == registry::ReplicaTrust::kWrong) continue;
       if (host.is_silent(host.worker_of(group), other->id)) continue;
       (is_weak(other->id) ? weak_hosts : hosts).push_back(other->etcd_host);
     }

@@ -1,6 +1,6 @@
 mr_module(service
   PUBLIC administration.h authorization.h event_watch.h group_backup.h group_finder.h
-         admitted_write.h fence_gate.h leader_gauge.h leader_transfer.h patience.h
+         admitted_write.h fence_gate.h trust_gate.h leader_gauge.h leader_transfer.h patience.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          health/backup_health.h range_survey.h
@@ -23,7 +23,7 @@ mr_module(service
           txn/queued_command.cc txn/refutation.cc
           txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           fence_gate.cc
-          loss_gate.cc
+          loss_gate.cc trust_gate.cc
           forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 

@@ -105,6 +105,7 @@ Error GroupFinder::not_here(GroupId id, NodeId leader, std::span<const NodeId> w
     if (!node || node->id == context_.node) continue;
     is_elsewhere = true;
     const bool is_duplicate = member.replica != newest_replica_on(group, node->id);
+    if (registry::trust_in(*view, id, node->id) == ReplicaTrust::kWrong) continue;
     if (!is_duplicate && !is_gone(transport.nodes(), node->id, context_.clock->now()))
       error.members.push_back({node->id, node->api_address});
   }
@@ -116,7 +117,9 @@ Error GroupFinder::not_here(GroupId id, NodeId leader, std::span<const NodeId> w
   };
   std::stable_sort(error.members.begin(), error.members.end(),
                    [&](const auto& a, const auto& b) { return choice(a) < choice(b); });
-  const registry::MemberRecord* own = group.member_on(context_.node);
+  const bool is_wrong = context_.replica_trust(id) == ReplicaTrust::kWrong;
+  if (is_wrong) error.detail += " that agrees with the majority";
+  const registry::MemberRecord* own = is_wrong ? nullptr : group.member_on(context_.node);
   if (is_elsewhere && error.members.empty()) {
     error.code = StatusCode::kUnavailable;
     error.detail += ", and none of the nodes that have one responds";

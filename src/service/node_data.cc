@@ -21,6 +21,7 @@
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
+#include "service/trust_gate.h"
 #include "service/txn/lock_wait.h"
 
 namespace multiraft::service {
@@ -73,9 +74,7 @@ void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
                                       Callback<void(host::ReadPermit)> done,
                                       const host::Patience& patience) const {
   const ReplicaTrust trust = replica_trust(group);
-  // The operator needs local reads to choose the copy to keep.
-  if (trust == ReplicaTrust::kTrusted ||
-      (trust == ReplicaTrust::kTied && mode == host::ReadMode::kLocal)) {
+  if (trust == ReplicaTrust::kTrusted) {
     return host->read_within(patience, group, mode, std::move(done));
   }
   host->executor(host->worker_of(group)).post([group, trust, done = std::move(done)]() mutable {
@@ -83,17 +82,16 @@ void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
     refusal.status =
         trust == ReplicaTrust::kWrong
             ? Status(StatusCode::kNotFound, "the replica here differs from the majority")
-            : Status(
-                  StatusCode::kUnavailable,
-                  "the replicas of group " + to_string(group) +
-                      " differ, and none has a majority: choose the copy to keep, as multiraftctl "
-                      "health describes");
+            : tie_status(group);
     done(std::move(refusal));
   });
 }
 
 void NodeService::permit(const host::Patience& patience, GroupId group, const ReadOptions& options,
                          PermitDone done) {
+  if (options.is_unverified) {
+    return context_.host->read_within(patience, group, Consistency::kLocal, std::move(done));
+  }
   if (options.consistency == Consistency::kLocal &&
       (options.staleness_ns_max || options.min_index)) {
     return permit_recent(patience, group, options, std::move(done));

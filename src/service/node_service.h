@@ -16,6 +16,7 @@
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "nodes/report_table.h"
+#include "registry/replica_trust.h"
 #include "service/group_finder.h"
 #include "service/health/health_monitor.h"
 #include "service/history/range_history.h"
@@ -32,12 +33,7 @@ class LockQueue;
 class ReservationGate;
 class WriteHolds;
 
-/// What the comparisons of a group's replicas say about the one on this node.
-enum class ReplicaTrust : uint8_t {
-  kTrusted,
-  kTied,   ///< The replicas differ without a majority, so an operator has to choose one.
-  kWrong,  ///< It differs from the majority.
-};
+using registry::ReplicaTrust;
 
 /// Shared by the services of all workers; must outlive them.
 struct NodeServiceContext {
@@ -99,8 +95,8 @@ struct NodeServiceContext {
   // -- Any thread.
   HealthFacts health_facts() const;
   bool is_node_dead(NodeId other) const;
-  /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
-  /// that the request goes to another member. After a tie, only local reads are permitted.
+  /// Like NodeHost::read(), but a replica whose state may be wrong counts as missing, so
+  /// that the request goes to another member. If all may be wrong, the read is refused.
   void read_trusted(GroupId group, host::ReadMode mode, Callback<void(host::ReadPermit)> done,
                     const host::Patience& patience = {}) const;
 };

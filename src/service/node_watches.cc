@@ -162,8 +162,10 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
                                                       *context_.clock, std::move(wake));
     const bool starts_now = !request.from;
     const std::function<bool()> has_its_keys = std::move(request.is_whole);
-    request.is_whole = [probe, has_its_keys, weakenings, &changes = *feed] {
+    request.is_whole = [&context = context_, group, probe, has_its_keys, weakenings,
+                        &changes = *feed] {
       return changes.weakenings() == weakenings && probe->is_in_contact() &&
+             context.replica_trust(group) == ReplicaTrust::kTrusted &&
              (!has_its_keys || has_its_keys());
     };
     WatchAnswer started{Watch::start(std::move(feed), std::move(request), executor_,

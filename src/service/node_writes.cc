@@ -21,6 +21,7 @@
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
+#include "service/trust_gate.h"
 
 namespace multiraft::service {
 namespace {
@@ -65,6 +66,9 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
       write(caller, group, std::move(command), std::move(reply));
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
+  if (context_.replica_trust(group) == ReplicaTrust::kTied && reveals_state(command.view())) {
+    return done({to_error(tie_status(group))});
   }
   const bool has_router_stamp = kv::is_stamped(command) && !kv::is_load(command.view());
   if (const uint32_t needed = kv::version_needed(command.view()); needed > kMinimumServingVersion) {
@@ -123,6 +127,7 @@ void NodeService::propose(const Account& account, GroupId group, SharedBytes com
       std::move(command),
       [this, payer = account, group, kept = std::move(kept),
        done = std::move(done)](host::WriteResult result) mutable {
+        distrust_result(*context_.controller, group, kept.view(), result);
         // Most writes meet no lock, so they only go to the queue once they have.
         if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
             !kv::step_kind(kept.view()) && !kv::is_fence_command(kept.view())) {

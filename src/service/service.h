@@ -143,6 +143,9 @@ struct ReadOptions {
   std::optional<int64_t> staleness_ns_max;
   /// Wait until the entry at this index is applied here.
   LogIndex min_index;
+  /// Reads the replica here even if it may be wrong, so that an operator can choose the copy to
+  /// keep. It is not sent to other nodes.
+  bool is_unverified = false;
   /// If set, the keys are read at the snapshot with this kv::Pin::id, without waiting for locks.
   /// kSnapshotExpired if the state that is read does not have it.
   uint64_t snapshot = 0;

@@ -3,7 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "registry/replica_trust.h"
+
 namespace multiraft::upkeep {
+namespace {
+
+/// Suspects serve nobody, so the return of a member that can clear them must be noticed soon.
+constexpr int64_t kSuspectPauseNsMax = 60 * env::kSecond;
+
+}  // namespace
 
 std::vector<GroupId> DoubtedGroups::due(const registry::RegistryView& view,
                                         env::MonotonicTime now) {
@@ -21,6 +29,9 @@ std::vector<GroupId> DoubtedGroups::due(const registry::RegistryView& view,
     }
     if (now < attempt.next) return;
     attempt.pause_ns = std::min(std::max(2 * attempt.pause_ns, kFirstPauseNs), pause_ns_max_);
+    if (group.agreement == registry::Agreement::kMinorityDiffers && registry::has_suspects(group)) {
+      attempt.pause_ns = std::min(attempt.pause_ns, kSuspectPauseNsMax);
+    }
     attempt.next = now + attempt.pause_ns;
     due.push_back(group.id);
   });

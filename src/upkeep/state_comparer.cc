@@ -8,6 +8,7 @@
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "registry/command.h"
+#include "registry/replica_trust.h"
 #include "upkeep/verdict.h"
 
 namespace multiraft::upkeep {
@@ -93,6 +94,7 @@ void StateComparer::look_for_doubts() {
   after(kDoubtsLookNs, [this] { look_for_doubts(); });
   for (const GroupId group : std::exchange(disputes_, {})) judge_soon(group);
   if (!options_.registry) return;
+  hand_over_if_wrong();
   for (SharedBytes& command : std::exchange(unrecorded_, {})) propose_result(std::move(command));
   for (const GroupId group : std::exchange(unrecorded_copies_, {})) record_copy(group);
   if (proposing_ || !due_.empty() || reading_ || !waiting_.empty()) return;
@@ -100,6 +102,28 @@ void StateComparer::look_for_doubts() {
     due_.push_back(group);
   }
   propose_next();
+}
+
+/// The results of writes come from the leader's state, so a replica that may be wrong must not
+/// lead, even while it cannot be replaced.
+void StateComparer::hand_over_if_wrong() {
+  const auto view = options_.registry();
+  if (view->differing_count() == 0) return;
+  view->for_each_group([&](const registry::GroupRecord& group) {
+    if (registry::trust_in(*view, group.id, options_.node) != registry::ReplicaTrust::kWrong)
+      return;
+    const auto heir = std::ranges::find_if(group.members, [&](const registry::MemberRecord& m) {
+      return m.voter && m.confirmed && !m.leaving && !m.is_suspect &&
+             host_->transport().contact(m.replica.node()).alive(clock_->now(), kArbiterSilenceNs);
+    });
+    if (heir == group.members.end()) return;
+    auto transfer = [this, id = group.id, to = heir->replica](const auto& status) {
+      if (status && status->raft.soft_state.role == raft::Role::kLeader) {
+        host_->transfer_leadership(id, to);
+      }
+    };
+    host_->status(group.id, *executor_, if_alive(lifetime_, transfer));
+  });
 }
 
 void StateComparer::compare_all() {
@@ -226,6 +250,11 @@ void StateComparer::judge_group(GroupId group, const raft::ConfState& conf) {
     record(group, comparison, verdict);
   } else if (verdict.disputed && !comparison.is_counted) {
     report_dispute(group, comparison, conf);
+  } else if (verdict.majority && options_.registry) {
+    // The members that agree need not wait for one that is down before they are trusted again.
+    const auto view = options_.registry();
+    const registry::GroupRecord* const known = view->group(group);
+    if (known && registry::has_suspect_source(*known)) record(group, comparison, verdict);
   }
   if (verdict.complete) comparisons_.erase(it);
 }
@@ -257,7 +286,25 @@ void StateComparer::report_dispute(GroupId group, Comparison& comparison,
   if (own == own_.end() || own->second.checkpoint != comparison.checkpoint) return;
   registry::RecordComparison result = own->second.result;
   result.agreement = registry::Agreement::kMinorityDiffers;
+  // A member that cannot read its state contradicts nobody.
+  std::set<uint64_t> states;
+  for (const auto& [node, hash] : comparison.hashes) states.insert(hash);
+  states.erase(kDamagedState);
+  if (states.size() == 1) result.agreeing = agreeing(result.members, comparison, {});
   propose_result(registry::encode_command(result));
+}
+
+std::vector<ReplicaId> StateComparer::agreeing(const std::vector<ReplicaId>& members,
+                                               const Comparison& comparison,
+                                               const Verdict& verdict) const {
+  if (!has_feature(options_.registry()->cluster_version(), Feature::kSuspectReplicas)) return {};
+  std::vector<ReplicaId> found = members;
+  std::erase_if(found, [&](ReplicaId member) {
+    const auto report = comparison.hashes.find(member.node());
+    return report == comparison.hashes.end() || report->second == kDamagedState ||
+           std::ranges::contains(verdict.differ, member.node());
+  });
+  return found;
 }
 
 void StateComparer::record(GroupId group, const Comparison& comparison, const Verdict& verdict) {
@@ -268,7 +315,7 @@ void StateComparer::record(GroupId group, const Comparison& comparison, const Ve
   if (own == own_.end() || own->second.checkpoint != comparison.checkpoint) return;
   registry::RecordComparison result = own->second.result;
   if (verdict.complete) own_.erase(own);
-  if (verdict.differ.empty()) {
+  if (verdict.complete && verdict.differ.empty()) {
     const auto view = options_.registry();
     const registry::GroupRecord* known = view->group(group);
     if (!known) return;
@@ -276,6 +323,7 @@ void StateComparer::record(GroupId group, const Comparison& comparison, const Ve
     if (known->agreement == registry::Agreement::kEqual && !has_copies) return;
   } else if (verdict.majority) {
     result.agreement = registry::Agreement::kMinorityDiffers;
+    result.agreeing = agreeing(result.members, comparison, verdict);
     for (const ReplicaId member : result.members) {
       if (std::ranges::count(verdict.differ, member.node()) == 0) continue;
       result.differing.push_back(member);

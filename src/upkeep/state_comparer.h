@@ -94,6 +94,7 @@ class StateComparer final : public kv::CheckpointSink {
   void record_copy(GroupId group);
   bool is_enabled() const;
   void look_for_doubts();
+  void hand_over_if_wrong();
   void compare_all();
   void propose_next();
   void read_next();
@@ -103,6 +104,10 @@ class StateComparer final : public kv::CheckpointSink {
   void judge_group(GroupId group, const raft::ConfState& conf);
   void report_dispute(GroupId group, Comparison& comparison, const raft::ConfState& conf);
   void record(GroupId group, const Comparison& comparison, const Verdict& verdict);
+  /// The members that have reported a state that `verdict` does not reject, if that can be
+  /// recorded.
+  std::vector<ReplicaId> agreeing(const std::vector<ReplicaId>& members,
+                                  const Comparison& comparison, const Verdict& verdict) const;
   void propose_result(SharedBytes command);
 
   const StateComparerOptions options_;

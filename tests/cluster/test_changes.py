@@ -58,7 +58,7 @@ def test_Groups_MadeDeletedAndMadeAgain_StartEmpty(new_cluster):
     assert cluster[2].read(7, "old").json()["code"] == "no_such_key"
     cluster[2].write(7, "new", "value")
     after = cluster[2].request("GET", "/v1/groups/7").json()
-    assert int(after["last_index"]) <= int(before["last_index"])
+    assert int(after["last_index"]) > int(before["last_index"])
     assert {m["replica"] for m in after["members"]}.isdisjoint(
         m["replica"] for m in before["members"]
     )

@@ -177,7 +177,7 @@ def test_TheCommandLine_CreatesShowsChangesAndDeletes(store_cluster):
     eventually(lambda: not any(map(moved.serves, (1, 2, 3))), "the port is closed")
     ctl(node, "group", "create", port, "1,2", "--etcd-port", second_port)
     assert moved.wait().get("old") is None
-    assert moved.put("new", "1") == 2
+    assert moved.put("new", "1") > 2
 
 
 def test_TheCommandLine_WarnsBeforeAStoreGetsACa(store_cluster, tmp_path):

@@ -184,7 +184,7 @@ def test_AStoreThatTheRegistryHasForgotten_ServesOnceItIsCreatedAgain(new_cluste
 
     ctl(two, "group", "delete", store.group, "--yes")
     ctl(two, *create)
-    assert store.wait().put("k", "another store") == 2
+    assert store.wait().put("k", "another store") > revision + 1
 
 
 def test_AQuotaOfALostRegistry_GivesWayToThatOfTheNewOne(new_cluster):

@@ -1,5 +1,6 @@
 """Replicas that differ make health degraded, and are replaced if a majority agrees."""
 
+import base64
 import json
 import os
 import re
@@ -7,6 +8,7 @@ import signal
 
 import pytest
 from harness import STEADY, eventually
+from stores import Store, b64, start_with_stores
 from test_backup import ctl
 from test_state_comparison import DIFFERENT, EQUAL, damage_memory
 
@@ -29,8 +31,27 @@ def wait_degraded(node, reason):
 def own_copy(node, path):
     """None while the node has no replica that can answer."""
     not_forwarded = "&redirect=1" if path.startswith("/v1/kv") else ""
-    answer = node.request("GET", f"{path}?consistency=local{not_forwarded}")
+    answer = node.request("GET", f"{path}?consistency=local&unverified=true{not_forwarded}")
     return answer.text() if answer.status == 200 else None
+
+
+def assert_serves_no_result(node, path):
+    """`path` is that of the key k."""
+    impatient = {"Multiraft-Timeout": "300"}
+    keys = path.removesuffix("/kv/k")
+    reading_write = {"then": [{"get": {"key": "k"}}, {"put": {"key": "other", "value": "v"}}]}
+    for method, target, body, headers in (
+        ("GET", path, None, {}),
+        ("GET", path + "?consistency=local", None, {}),
+        ("GET", path + "?consistency=local&max_staleness=10s", None, {}),
+        ("GET", keys + "/watch?key=k", None, {}),
+        ("POST", keys + "/txn", reading_write, {}),
+        ("PUT", path, b"v", {"If-None-Match": "*"}),
+        ("DELETE", path, None, {}),
+    ):
+        refusal = node.request(method, target, body, impatient | headers)
+        assert refusal.status == 503, (method, target, refusal)
+    assert node.ask("PUT", path + "-plain", b"v").status == 204
 
 
 def wait_repaired(cluster, path, value):
@@ -93,6 +114,7 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
     refusal = cluster[1].request("GET", path, headers={"Multiraft-Timeout": "1000"})
     assert refusal.status == 503, refusal
     assert kind == "range" or "none has a majority" in refusal.text()
+    assert_serves_no_result(cluster[1], path)
 
     members = f"/v1/groups/{group}/members"
     assert cluster[2].ask("PUT", members + "?wait=30s", [2]).status == 200
@@ -110,16 +132,74 @@ def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind
         assert "?" + (value if node == 1 else other)[1:] in rows
 
 
-def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(new_cluster):
+@pytest.mark.long("range")
+@pytest.mark.parametrize("kind", ["group", "range"])
+def test_TwoThatDifferWhileTheThirdIsDown_ServeNothing_AndItsReturnRepairsThem(new_cluster, kind):
     cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
-    group, path, value = store(cluster, "group")
+    group, path, value = store(cluster, kind)
     away, victim = cluster.followers(group)
     away.kill()
     damage_memory(victim, value.encode())
-    eventually(lambda: victim.metric(DIFFERING) == 1, "the gauge")
+    for node in cluster.others(away):
+        eventually(lambda node=node: node.metric(DIFFERING) == 1, "the gauge")
+        assert_serves_no_result(node, path)
     wait_degraded(victim, "differed at their last comparison")
     away.start().wait_ready()
     wait_repaired(cluster, path, value)
+    assert victim.ask("GET", path).text() == value
+
+
+def test_StoreWhoseReplicasDiffer_ServesOnlyInspections_AndKeepsItsLeases(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=[*FLAGS, "-engine=memory"]))
+    etcd, value = Store.create(cluster), os.urandom(32).hex()
+    etcd.put("k", value)
+    away, victim = cluster.followers(etcd.group)
+    assert etcd.get("k", victim.id) == etcd.get("k", away.id) == value.encode()
+    away.kill()
+    lease = etcd.call("lease/grant", {"TTL": 10}, victim.id)["ID"]
+    damage_memory(victim, value.encode())
+    key = {"key": b64("k")}
+    for node in cluster.others(away):
+        eventually(lambda node=node: not etcd.serves(node.id), "the store refuses calls")
+        for call, body in ("range", {**key, "serializable": True}), ("put", key), ("txn", {}):
+            status, refusal = etcd.post(f"kv/{call}", body, node.id)
+            assert status == 503 and "replicas of this store differ" in refusal["message"]
+        assert etcd.post("maintenance/status", {}, node.id)[0] == 200
+    connection = etcd.connect(victim.id)
+    connection.request("POST", "/v3/kv/range", json.dumps({**key, "serializable": True}),
+                       {"Grpc-Metadata-Unverified": "true"})
+    (own,) = json.loads(connection.getresponse().read())["kvs"]
+    connection.close()
+    assert base64.b64decode(own["value"]).decode() == "?" + value[1:]
+    # Comparisons are a second apart, and serve as a clock.
+    rounds = victim.metric(DIFFERENT)
+    eventually(lambda: victim.metric(DIFFERENT) >= rounds + 12, "the lease is overdue", 120)
+
+    away.start().wait_ready()
+    (right,) = (node.id for node in cluster if node not in (away, victim))
+    assert int(etcd.wait([right]).call("lease/timetolive", {"ID": lease}, right)["TTL"]) > 0
+    # Through the faulty node, every response has the right value from the first one on.
+    assert etcd.wait([victim.id]).get("k", victim.id) == value.encode()
+
+
+def test_WrongLeaderThatCannotBeReplacedYet_HandsOver_AndServesNothing(new_cluster):
+    cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
+    group, path, value = store(cluster, "group")
+    absent = cluster.add(4, join=cluster[1], flags=["-initial_group_id=7"])
+    assert cluster[1].ask("POST", "/v1/groups", {"id": 7, "members": [1]}).status == 201
+    absent.start().wait_ready().kill()
+    del cluster.nodes[absent.id]
+    # As in a split or a merge, the registry replaces nobody while this change is under way.
+    change = cluster[1].ask("PUT", f"/v1/groups/{group}/members?wait=0s&force", [1, 2, 3, 4])
+    assert change.status == 202, change
+    victim = cluster.leader(group)
+    damage_memory(victim, value.encode())
+    eventually(lambda: victim.request("GET", path).status == 307, "a redirect")
+    eventually(lambda: cluster.leader(group) is not victim, "another leader")
+    assert own_copy(victim, path) == "?" + value[1:]
+    assert victim.ask("GET", path + "?forward=1").text() == value
+    reading_write = {"then": [{"get": {"key": "k"}}, {"put": {"key": "other", "value": "v"}}]}
+    assert value in victim.ask("POST", f"/v1/groups/{group}/txn", reading_write).text()
 
 
 @pytest.mark.long("range-spare node", "group-*")

@@ -62,11 +62,15 @@ void NodeContext::list_replicas(Callback<void(std::vector<host::ReplicaStatus>)>
 }
 
 void NodeContext::create_replica(GroupId group, ReplicaId replica, std::vector<ReplicaId> founders,
-                                 Callback<void(Status)> done) {
+                                 Callback<void(Status)> done, LogIndex floor) {
   raft::Snapshot log_start{};
-  if (!founders.empty()) log_start = {LogIndex(1), Term(1), {}};
+  if (!founders.empty()) log_start = {floor ? floor : LogIndex(1), Term(1), {}};
   log_start.conf_state.voters = std::move(founders);
   host.create_replica(group, replica, log_start, executor, guard_posted(std::move(done)));
+}
+
+uint64_t NodeContext::creation_ms() const {
+  return has_feature(view()->cluster_version(), Feature::kGroupFloors) ? unix_ms() : 0;
 }
 
 void NodeContext::destroy_replica(GroupId group, ReplicaId replica, Callback<void(Status)> done) {

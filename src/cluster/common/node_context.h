@@ -107,9 +107,12 @@ class NodeContext {
   void replica_status(GroupId group, Callback<void(Result<host::ReplicaStatus>)> done);
   void list_replicas(Callback<void(std::vector<host::ReplicaStatus>)> done);
   /// `founders` are the voters that a new group begins with. Without any, the replica joins an
-  /// existing group and waits for a snapshot.
+  /// existing group and waits for a snapshot. The log of founders starts at `floor`, unless it is
+  /// 0.
   void create_replica(GroupId group, ReplicaId replica, std::vector<ReplicaId> founders,
-                      Callback<void(Status)> done);
+                      Callback<void(Status)> done, LogIndex floor = {});
+  /// For registry::CreateGroups::created_ms.
+  uint64_t creation_ms() const;
   void destroy_replica(GroupId group, ReplicaId replica, Callback<void(Status)> done);
   /// Sends a request on a connection of its own.
   void call(const transport::Callee& callee, wire::RequestKind kind, SharedBytes payload,

@@ -25,8 +25,8 @@ bool is_complete(const registry::RegistryView& view, GroupId group, ReplicaId re
 void AdminOperations::create_group(GroupId group, std::vector<NodeId> nodes,
                                    const std::optional<registry::Requester>& requester,
                                    Callback<void(Status)> done) {
-  begin(requester, registry::CreateGroup{group, std::move(nodes)}, group, For::kLeader,
-        std::move(done));
+  begin(requester, registry::CreateGroup{group, std::move(nodes), context_.creation_ms()}, group,
+        For::kLeader, std::move(done));
 }
 
 void AdminOperations::remove_member(GroupId group, NodeId node, Callback<void(Status)> done) {

@@ -123,7 +123,8 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
                 judge_removal(request, *removal);
               });
     return;
-  } else if (const auto* creation = std::get_if<registry::CreateGroups>(&request->command)) {
+  } else if (auto* creation = std::get_if<registry::CreateGroups>(&request->command)) {
+    creation->created_ms = context_.creation_ms();
     if (std::ranges::any_of(creation->groups, lacks_founders)) return choose_founders(request);
   }
   propose(request);

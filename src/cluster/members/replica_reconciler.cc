@@ -396,9 +396,11 @@ void ReplicaReconciler::create(GroupId group, Local& local, const registry::Regi
   const ReplicaId replica = local.wanted;
   local.busy = true;
   context_.log(raft::LogLevel::kInfo, replica_text(group, replica) + " is being created here");
+  // Revisions are indexes of the log, except in a store, which counts its own.
+  const LogIndex floor(record->store ? 0 : record->floor);
   context_.create_replica(
       group, replica, record->is_founder(replica) ? record->founders : std::vector<ReplicaId>(),
-      [this, group, replica](const Status& status) { created(group, replica, status); });
+      [this, group, replica](const Status& status) { created(group, replica, status); }, floor);
 }
 
 void ReplicaReconciler::take_over(GroupId group, Local& local) {

@@ -17,6 +17,11 @@ inline constexpr Error kCatchingUp{
     "multiraft: this member has not caught up with its store and did not run the call: retry, or "
     "use another member"};
 
+inline constexpr Error kReplicasDiffer{
+    etcd_api::Code::kUnavailable,
+    "multiraft: the replicas of this store differ, and none has a majority: start the members that "
+    "are down, or choose the copy to keep, as multiraftctl health describes"};
+
 /// Returns nothing unless the error means that a valid call was refused.
 inline std::optional<Refusal> refusal_of(Error error) {
   if (error == etcd_api::kNoSpace) return Refusal::kQuota;

@@ -29,6 +29,15 @@ void finish(grpc::Call& call, Error error) {
 
 bool needs_leader(const grpc::Call& call) { return call.metadata("hasleader") == "true"; }
 
+bool is_inspection(const grpc::Call& call) {
+  const std::string_view method = call.method();
+  if (method == "/etcdserverpb.KV/Range") return call.metadata("unverified") == "true";
+  return method == "/etcdserverpb.Maintenance/Status" ||
+         method == "/etcdserverpb.Maintenance/Hash" ||
+         method == "/etcdserverpb.Maintenance/HashKV" ||
+         method == "/etcdserverpb.Cluster/MemberList";
+}
+
 Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
   if (answer.error) return {answer.error, {}};
   if (!answer.response) return {etcd_api::kAppliedWithoutAnswer, {}};
@@ -222,6 +231,10 @@ void Handler::on_cut_off() {
   if (!needs_leader(*call_)) return;
   // A proposed write may still be applied, and "no leader" would promise the opposite.
   fail(has_proposed_ ? etcd_api::kTimedOut : etcd_api::kNoLeader);
+}
+
+void Handler::on_tied() {
+  if (!is_inspection(*call_)) fail(has_proposed_ ? etcd_api::kTimedOut : kReplicasDiffer);
 }
 
 void UnaryHandler::on_message(std::string_view message) {

@@ -17,6 +17,8 @@ namespace multiraft::etcd {
 void finish(grpc::Call& call, Error error);
 /// True if the client has asked that its call fail when this member has no leader.
 bool needs_leader(const grpc::Call& call);
+/// True for the calls with which an operator examines a replica that may be wrong.
+bool is_inspection(const grpc::Call& call);
 
 /// An answer that is ready to be sent.
 struct Reply {
@@ -82,6 +84,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   /// True if the call may use the state of a replica that cannot catch up.
   bool accepts_local_state() const;
   void on_cut_off();
+  void on_tied();
   /// Called whenever the sweep of compacted versions has advanced.
   virtual void on_swept() {}
 

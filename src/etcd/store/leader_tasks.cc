@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/revision_floor.h"
+#include "registry/view.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -34,7 +35,7 @@ void LeaderTasks::look() {
   configure();
   // A state that was restored or taken over must jump first. Until then, nothing else is proposed.
   if (!status_.is_current()) return;
-  if (!status_.is_stalled && !status_.awaits_version) expire();
+  if (!status_.is_stalled && !status_.awaits_version && !status_.is_tied) expire();
   compact();
   if (status_.meta.needs_sweep() && may_begin(sweeping_, kAtOnce)) {
     propose(sweeping_, &mvcc::encode_sweep);
@@ -79,7 +80,12 @@ void LeaderTasks::configure() {
   if (!may_begin(configuring_, kAtOnce)) return;
   const mvcc::Settings settings{record.id, record.epoch, record.version,
                                 record.settings.quota_bytes};
-  const auto first_revision = static_cast<int64_t>(record.settings.first_revision);
+  const auto view = context_.node.registry();
+  const registry::GroupRecord* const group = view->group(group_);
+  // Without the record the floor is unknown. The store is about to be closed then.
+  if (group == nullptr || !group->store || group->store->id != record.id) return;
+  const auto first_revision =
+      static_cast<int64_t>(std::max(record.settings.first_revision, group->floor));
   // Either clock may be behind, and only a revision that is too low misleads clients.
   const int64_t now_ms =
       std::max<int64_t>({context_.env.clock().wall_ns(), context_.node.cluster_time_ns(), 0}) /

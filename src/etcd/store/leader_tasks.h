@@ -25,6 +25,7 @@ struct StoreStatus {
   bool leads = false;
   bool is_stalled = false;  ///< The replica can apply no commands, and so no renewals of leases.
   bool awaits_version = false;  ///< The node serves no calls yet, and so no renewals either.
+  bool is_tied = false;  ///< No replica is known to be right, so calls and renewals are refused.
 
   /// False while the state is empty, or was restored or taken over and has not jumped yet.
   bool is_current() const {

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "etcd/mvcc/reads.h"
+#include "etcd/store/failures.h"
 #include "etcd/store/handler.h"
 #include "etcd/store/methods.h"
 
@@ -85,6 +86,10 @@ std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call
   }
   context_.counters.calls.add();
   gauges_->calls.add();
+  if (status_.is_tied && !is_inspection(*call)) {
+    finish(*call, kReplicasDiffer);
+    return nullptr;
+  }
   if (is_cut_off_ && needs_leader(*call)) {
     finish(*call, etcd_api::kNoLeader);
     return nullptr;
@@ -195,6 +200,16 @@ void Store::end_calls_that_need_a_leader() {
 void Store::set_record(const registry::StoreRecord& record) {
   status_.record = record;
   watchers_.set_notification_interval(record.settings.progress_s * env::kSecond);
+  after_change();
+}
+
+void Store::set_tied(bool is_tied) {
+  if (std::exchange(status_.is_tied, is_tied) == is_tied) return;
+  if (is_tied) {
+    for_each_handler([](Handler& handler) { handler.on_tied(); });
+  } else {
+    status_.leases.give_grace(context_.now());
+  }
   after_change();
 }
 

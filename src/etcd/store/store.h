@@ -46,7 +46,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
         std::shared_ptr<const kv::KvReader> reader);
 
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
-  bool is_serving() const override { return is_ready() && !is_cut_off_; }
+  bool is_serving() const override { return is_ready() && !is_cut_off_ && !status_.is_tied; }
   bool hands_over() const override { return is_leaving_ || strong_looks_missing_ > 0; }
   bool is_starting() const override { return !has_caught_up_ && !hands_over(); }
   grpc::RequestBounds request_bounds() const override;
@@ -61,6 +61,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_leadership(ReplicaId leader, Term term);
   /// A replica that is stalled applies nothing, so it is treated as having no leader.
   void set_stalled(bool is_stalled);
+  /// While no replica is known to be right, only calls that inspect this one are served.
+  void set_tied(bool is_tied);
   /// See host::ReadPermit::is_weak. Call it regularly, because the clients return only after the
   /// replica has kept up for some calls.
   void set_weak(bool is_weak);

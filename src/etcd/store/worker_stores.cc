@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "kv/reader_of.h"
+#include "registry/replica_trust.h"
 
 namespace multiraft::etcd {
 namespace {
@@ -12,6 +13,10 @@ bool has_member_on(const registry::GroupRecord& group, NodeId node) {
   return std::ranges::any_of(group.members, [&](const registry::MemberRecord& member) {
     return member.replica.node() == node;
   });
+}
+
+bool is_tied(const registry::RegistryView& view, GroupId group, NodeId node) {
+  return registry::trust_in(view, group, node) == registry::ReplicaTrust::kTied;
 }
 
 }  // namespace
@@ -26,13 +31,17 @@ Store* WorkerStores::find(GroupId group) {
 
 // Returns null unless the registry lists this exact replica as a member of a store that may serve.
 // Otherwise the record could belong to an earlier or later group with the same number, or the
-// replica could be about to be replaced by a takeover.
+// replica could be about to be replaced by a takeover. If the replica may be wrong, the port
+// relays its clients to the other members.
 const registry::StoreRecord* WorkerStores::record_for(const registry::RegistryView& view,
                                                       GroupId group, ReplicaId replica) const {
   const registry::StoreRecord* const record = view.store(group);
   if (record == nullptr || record->restoring) return nullptr;
   const registry::GroupRecord& members = *view.group(group);
   if (members.takeover && members.takeover->to != replica) return nullptr;
+  if (registry::trust_in(view, group, replica.node()) == registry::ReplicaTrust::kWrong) {
+    return nullptr;
+  }
   return members.member(replica) != nullptr ? record : nullptr;
 }
 
@@ -58,6 +67,7 @@ void WorkerStores::follow_registry() {
         slot.store->set_record(*record);
       }
     }
+    if (slot.store) slot.store->set_tied(is_tied(*view, group, context_.node.id));
     slot.store ? update_leaving(*slot.store) : open(group, slot);
   }
   if (!slots_.empty()) look_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
@@ -102,6 +112,7 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
   const auto [leader, term] = slot.leadership.value_or(std::pair(permit.leader, permit.term));
   slot.store->on_leadership(leader, term);
   slot.store->set_stalled(is_stalled_);
+  slot.store->set_tied(is_tied(*view, group, context_.node.id));
   slot.store->load();
   if (context_.options.on_service) context_.options.on_service(group, slot.store.get());
   slot.store->set_weak(permit.is_weak);

@@ -4,6 +4,8 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/range_groups.h"
+#include "base/revision_clock.h"
 #include "base/small_limits.h"
 #include "host/replica/replica.h"
 #include "raft/conf_change.h"
@@ -12,8 +14,13 @@
 namespace multiraft::host {
 namespace {
 
-/// The log of a group's founders starts here. Nothing precedes it, so an empty state fits.
-constexpr LogIndex kFounderIndex{1};
+/// True if this is where the log of a group's founders starts. Nothing precedes it, so an empty
+/// state fits. Every entry has a later term, and only a range has a state before its first leader.
+bool is_founding(GroupId group, const raft::Snapshot& log_start) {
+  if (log_start.index == LogIndex(1)) return true;
+  return log_start.term == Term(1) && log_start.index.value >= kFoundingFloorMin &&
+         !is_range_group(group);
+}
 
 }  // namespace
 
@@ -48,7 +55,7 @@ Status Replica::recover() {
   MR_RETURN_IF_ERROR(complete_announced_install(state_at));
   const raft::Snapshot& log_start = log_.log_start();
   LogIndex applied = state_at;
-  if (applied == LogIndex{} && log_start.index == kFounderIndex) applied = log_start.index;
+  if (applied == LogIndex{} && is_founding(id(), log_start)) applied = log_start.index;
   if (applied < log_start.index || applied > log_.last_index()) {
     return Status(
         StatusCode::kCorruption,

@@ -30,15 +30,16 @@ std::span<const Route> all_routes() {
   constexpr Family kProbes{RouteClass::kProbe, Subject::kCluster};
   constexpr Family kScrapes{RouteClass::kMetrics, Subject::kCluster};
 
-  constexpr std::string_view kReadQuery = "consistency max_staleness min_index";
-  constexpr std::string_view kKeyReadQuery = "consistency max_staleness min_index key_base64";
+  constexpr std::string_view kReadQuery = "consistency max_staleness min_index unverified";
+  constexpr std::string_view kKeyReadQuery =
+      "consistency max_staleness min_index key_base64 unverified";
   constexpr std::string_view kRangeQuery = "prefix prefix_base64 start start_base64 end end_base64";
   constexpr std::string_view kScanQuery =
       "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
-      "page_token consistency max_staleness min_index";
+      "page_token consistency max_staleness min_index unverified";
   constexpr std::string_view kKeyspaceScanQuery =
       "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
-      "page_token consistency max_staleness min_index snapshot fence";
+      "page_token consistency max_staleness min_index snapshot fence unverified";
   constexpr std::string_view kWatchQuery =
       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm "
       "with_history checkpoint";
@@ -87,7 +88,7 @@ std::span<const Route> all_routes() {
        "Streams changes as server-sent events", watch_group},
 
       {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone,
-       "consistency max_staleness min_index key_base64 snapshot", Body::kValueOrJson,
+       "consistency max_staleness min_index key_base64 snapshot unverified", Body::kValueOrJson,
        "200 304 404 410 412", "Reads a key of the sharded keyspace", v1_key, Guard::kOneKey},
       {kPut, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kValue, "ttl key_base64", Body::kNone,
        "204 412 422", "Writes a key of the sharded keyspace", v1_key, Guard::kOneKey},

@@ -247,11 +247,11 @@ class CensusTaker {
     add_problem(
         problems, undecided_,
         {"replicas_differ", "groups whose replicas differ, without a majority for one state",
-         see + "Reads fail or may be wrong. Choose the copy to keep",
+         see + "Reads and conditional writes fail. Choose the copy to keep",
          "multiraftctl -g " + undecided_.first() + " member set NODE"});
     add_problem(problems, disputed_,
                 {"replicas_differ", "groups whose replicas differed at their last comparison",
-                 see + "Reads may be wrong. Start the members that are down, and wait until the "
+                 see + "Requests may fail. Start the members that are down, and wait until the "
                        "replicas are compared again",
                  kWaitCommand});
     add_problem(problems, repairing_,

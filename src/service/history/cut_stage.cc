@@ -123,7 +123,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     if (leader && !context_.host->is_silent(context_.host->worker_of(id), leader))
       report.leader = leader;
     const bool is_asked = request_->stage != CutStage::kCheck || open.asked.leads;
-    if (replica->leads && is_asked && context_.replica_trust(id) != ReplicaTrust::kWrong) {
+    if (replica->leads && is_asked && context_.replica_trust(id) == ReplicaTrust::kTrusted) {
       const std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*replica->state_machine);
       const kv::RangeDescriptor range = reader->descriptor();
       report.version = range.version;

@@ -8,6 +8,7 @@
 #include "service/node_service.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
+#include "service/trust_gate.h"
 #include "service/txn/lock_queue.h"
 
 namespace multiraft::service {
@@ -25,6 +26,7 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
     }
     auto written = [this, account, range, command,
                     done = std::move(done)](host::WriteResult result) mutable {
+      distrust_result(*context_.controller, range, command.view(), result);
       if (met_closed_key(result)) {
         return reopen_or_refuse(context_, executor_, range, std::move(done),
                                 [this, account, range, command](WriteDone retried) {
