@@ -31,4 +31,7 @@ set_target_properties(libmultiraft PROPERTIES OUTPUT_NAME multiraft EXPORT_NAME 
 target_compile_features(libmultiraft INTERFACE cxx_std_20)
 target_include_directories(libmultiraft SYSTEM INTERFACE
                            $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
-target_link_libraries(libmultiraft INTERFACE ${MR_LIBRARY_NEEDS})
+# A project that includes this one must not get the headers of our RocksDB in place of its own.
+list(TRANSFORM MR_LIBRARY_NEEDS REPLACE "^multiraft::rocksdb$" "$<LINK_ONLY:multiraft::rocksdb>"
+     OUTPUT_VARIABLE linked)
+target_link_libraries(libmultiraft INTERFACE ${linked})

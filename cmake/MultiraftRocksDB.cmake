@@ -51,4 +51,11 @@ set_target_properties(multiraft::rocksdb PROPERTIES
   IMPORTED_LOCATION ${MR_ROCKSDB_DIR}/lib/librocksdb.a
   INTERFACE_INCLUDE_DIRECTORIES ${MR_ROCKSDB_DIR}/include
   INTERFACE_LINK_LIBRARIES "PkgConfig::LZ4;PkgConfig::ZSTD;Threads::Threads;${CMAKE_DL_LIBS}")
+
+# scripts/build_rocksdb gives RocksDB another namespace, which our sources still call `rocksdb`. A
+# module whose public headers declare one of its classes passes this definition on.
+file(STRINGS ${MR_ROCKSDB_DIR}/include/rocksdb/rocksdb_namespace.h line
+     REGEX "^#define ROCKSDB_NAMESPACE ")
+string(REGEX REPLACE "^.* " "rocksdb=" MR_ROCKSDB_DEFINITIONS "${line}")
+target_compile_definitions(multiraft::rocksdb INTERFACE ${MR_ROCKSDB_DEFINITIONS})
 message(STATUS "RocksDB ${found} in ${MR_ROCKSDB_DIR}")

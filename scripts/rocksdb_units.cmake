@@ -15,12 +15,19 @@ set(MR_USED_ANYWAY
 # The rest calls the code of transactions only on a database that cannot exist without it. Most of
 # these calls come from callbacks that the compiler inlines on speculation.
 set(MR_WITHOUT_TRANSACTIONS [[
-bool rocksdb::WritePreparedTxnDB::GetCommitEntry(uint64_t, CommitEntry64b*, CommitEntry*) const {
+namespace ROCKSDB_NAMESPACE {
+bool WritePreparedTxnDB::GetCommitEntry(uint64_t, CommitEntry64b*, CommitEntry*) const {
   std::abort();
 }
-void rocksdb::WritePreparedTxnDB::AddPrepared(uint64_t, bool) { std::abort(); }
-void rocksdb::WritePreparedTxnDB::AddCommitted(uint64_t, uint64_t, uint8_t) { std::abort(); }
-void rocksdb::WritePreparedTxnDB::RemovePrepared(uint64_t, size_t) { std::abort(); }
+void WritePreparedTxnDB::AddPrepared(uint64_t, bool) { std::abort(); }
+void WritePreparedTxnDB::AddCommitted(uint64_t, uint64_t, uint8_t) { std::abort(); }
+void WritePreparedTxnDB::RemovePrepared(uint64_t, size_t) { std::abort(); }
+}
+]])
+# Static objects are never destroyed, because a node may still run while its process exits. The
+# script links the calls that would register their destructors to this function.
+set(MR_WITHOUT_EXIT_HANDLERS [[
+extern "C" int __wrap___cxa_atexit(void (*)(void*), void*, void*) { return 0; }
 ]])
 
 # These run when a database is opened, or belong to features that multiraft does not turn on.
@@ -71,7 +78,7 @@ function(mr_replace_sources)
     mr_unit_of(${source} unit)
     string(APPEND text_${unit} "#include \"${source}\"\n")
   endforeach()
-  string(APPEND text_hot_db "${MR_WITHOUT_TRANSACTIONS}")
+  string(APPEND text_hot_db "${MR_WITHOUT_TRANSACTIONS}" "${MR_WITHOUT_EXIT_HANDLERS}")
   set(units)
   foreach(unit hot_tables hot_db hot_versions cold) # The longest starts first.
     file(WRITE ${CMAKE_BINARY_DIR}/${unit}.cc "${text_${unit}}")

@@ -4,6 +4,7 @@ mr_module(legacy COLD
           old_tables.cc preparation.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_host mr_kv mr_log mr_raft mr_registry mr_state_dir multiraft::rocksdb)
+target_compile_definitions(mr_legacy PUBLIC ${MR_ROCKSDB_DEFINITIONS})
 
 mr_test(legacy_test
   SOURCES migration_test.cc
