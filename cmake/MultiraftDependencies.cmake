@@ -3,6 +3,9 @@
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(Boost 1.81 CONFIG REQUIRED COMPONENTS json)
+# For the modules of the library that use Boost's headers: a program may have another Boost, whose
+# inline functions the linker must not take for ours.
+set(MR_PRIVATE_BOOST boost=multiraft_boost BOOST_NO_USER_CONFIG)
 find_package(absl REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(Protobuf 3.21 REQUIRED)

@@ -1,3 +1,9 @@
+# Stores write this format too. It is a module of its own, so that the library needs no Boost.JSON.
+mr_module(backup_stream COLD FOLDER backup
+  PUBLIC stream_format.h
+  SOURCES stream_format.cc
+  DEPS mr_registry mr_base)
+
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
   PUBLIC balance_wait.h restore_obstacles.h
@@ -8,7 +14,7 @@ mr_module(backup COLD
          group_fetcher.h key_cover.h key_loader.h load_pipeline.h low_water_mark.h node_clients.h
          piece.h cluster_clock.h lock_value.h range_recovery.h
          access.h relation.h restore_permissions.h
-  SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
+  SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
@@ -20,7 +26,7 @@ mr_module(backup COLD
           access.cc relation.cc restore_permissions.cc restore_target.cc
   DEPS mr_client_api mr_storage mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers
-               Boost::json absl::strings absl::time)
+               Boost::json absl::strings absl::time $<LINK_ONLY:mr_backup_stream>)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc

@@ -8,6 +8,7 @@ mr_module(client
           address_order.cc host_names.cc node_memory.cc policy.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_http mr_security mr_env_posix Boost::headers)
+target_compile_definitions(mr_client PRIVATE ${MR_PRIVATE_BOOST})
 
 mr_test(client_test
   SOURCES caller_test.cc endpoint_test.cc response_parser_test.cc attempt_test.cc client_test.cc

@@ -6,6 +6,7 @@ mr_module(http
           output.cc parser.cc server.cc timeouts.cc uri.cc connection_set.cc hosts.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS Boost::headers)
+target_compile_definitions(mr_http PRIVATE ${MR_PRIVATE_BOOST})
 
 mr_test(http_test
   SOURCES bundle_test.cc parser_test.cc stream_test.cc uri_test.cc

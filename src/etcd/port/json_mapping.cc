@@ -245,7 +245,8 @@ Result<JsonRoute> JsonRoute::find(std::string_view path) {
 }
 
 std::string JsonRoute::grpc_method() const {
-  return "/" + method_->service()->full_name() + "/" + method_->name();
+  constexpr std::string_view kOwnPackage = "multiraft.";
+  return "/" + method_->service()->full_name().substr(kOwnPackage.size()) + "/" + method_->name();
 }
 
 bool JsonRoute::has_answer_stream() const { return method_->server_streaming(); }

@@ -6,7 +6,7 @@ mr_module(etcd_store FOLDER etcd/store
           key_calls.cc watch_call.cc lease_calls.cc contest.cc election_calls.cc
           maintenance_calls.cc snapshot_call.cc snapshot_source.cc auth_calls.cc write_size.cc
   DEPS mr_grpc_call mr_kv mr_env mr_base
-  PRIVATE_DEPS mr_mvcc mr_etcd_api mr_backup mr_service mr_registry mr_host absl::btree
+  PRIVATE_DEPS mr_mvcc mr_etcd_api mr_backup_stream mr_service mr_registry mr_host absl::btree
                absl::flat_hash_map absl::flat_hash_set absl::strings mr_etcd_snapshot)
 
 mr_test(etcd_store_test
