@@ -111,7 +111,8 @@ class Client {
   /// certainly not applied; kUnknownOutcome: a write was sent, and may have been applied;
   /// kWrongNode: not applied, because all endpoints lead to another cluster, as after a restore
   /// into a new one. Then discard what you have read, and create a new client. kUnsupported: not
-  /// sent, because the node is older than release 0.5.0.
+  /// sent, because the node is older than release 0.5.0. An exception of `sink` or
+  /// Request::on_stream ends the call, and is thrown again in the caller's thread.
   virtual Result<Response> call(Request request, BodySink sink = nullptr) = 0;
 };
 

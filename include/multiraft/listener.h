@@ -30,7 +30,7 @@ struct GroupMember {
 };
 
 /// Override the events that you need. The node calls these methods from its own threads, some of
-/// them in the middle of its work: they must return quickly and must not call the node.
+/// them in the middle of its work: they must return quickly, and must not throw or call the node.
 class Listener {
  public:
   virtual ~Listener() = default;
@@ -56,7 +56,8 @@ class Listener {
   /// another thread.
   virtual void on_stopped(StopReason reason, const Status& status) { (void)reason, (void)status; }
   /// The disk has failed or its data is damaged. The node can no longer keep its promises to other
-  /// nodes, so **the process exits with status 5 when this method returns.**
+  /// nodes, so **the process exits with status 5 when this method returns.** The reason has
+  /// already been written to standard error.
   virtual void on_disk_failure(const Status& status) { (void)status; }
   /// A line for the log of the program.
   virtual void on_log(LogLevel level, std::string_view text) { (void)level, (void)text; }

@@ -120,7 +120,7 @@ class NodeHost {
   /// regular start: a disk that is not mounted also looks empty. Errors: kConflict: the directory
   /// has the state of a node.
   static Status init(const std::string& directory);
-  /// Calls stop().
+  /// Calls stop(). In a forked child, both do nothing, and other calls return kCancelled.
   virtual ~NodeHost() = default;
   /// Transfers leaderships to other nodes, finishes pending requests and ends all threads. Takes at
   /// most 10 seconds. No other method can be called afterwards. Callbacks that are still owed
@@ -151,6 +151,7 @@ class NodeHost {
   /// Calls `look` with the state machine, which must be a T, and returns its result:
   ///   host.read<Counter>(group, Consistency::kLinearizable, [](const Counter& c) { return c.sum;
   ///   })
+  /// An exception of `look` is thrown again in the caller's thread.
   template <class T, std::invocable<const T&> Look>
   Result<std::invoke_result_t<Look, const T&>> read(GroupId group, Consistency consistency,
                                                     Look look) {

@@ -11,9 +11,10 @@ struct Registry {
   Mutex mutex;
   std::vector<CoverageMark*> marks MR_GUARDED_BY(mutex);
 };
+/// Never destroyed, because an embedded node may still run while its process exits.
 Registry& registry() {
-  static Registry r;
-  return r;
+  static auto* const kRegistry = new Registry;
+  return *kRegistry;
 }
 }  // namespace
 

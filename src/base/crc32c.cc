@@ -32,8 +32,6 @@ uint32_t divide_long(std::string_view bytes, uint32_t crc) {
 /// for log record headers and small commands.
 constexpr size_t kShortBytes = 192;
 
-const bool kHasInstruction = __builtin_cpu_supports("sse4.2") != 0;
-
 __attribute__((target("sse4.2"))) uint32_t divide_short(std::string_view bytes, uint32_t crc) {
   const char* at = bytes.data();
   const char* const end = at + bytes.size();
@@ -54,7 +52,9 @@ __attribute__((target("sse4.2"))) uint32_t divide_short(std::string_view bytes, 
 
 uint32_t crc32c(std::string_view bytes, uint32_t seed) {
 #if defined(__x86_64__)
-  if (bytes.size() <= kShortBytes && kHasInstruction) return ~divide_short(bytes, ~seed);
+  if (bytes.size() <= kShortBytes && __builtin_cpu_supports("sse4.2")) {
+    return ~divide_short(bytes, ~seed);
+  }
 #endif
   return ~divide_long(bytes, ~seed);
 }

@@ -3,6 +3,7 @@
 #include "multiraft/client.h"
 
 #include <algorithm>
+#include <exception>
 #include <optional>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "client/access.h"
 #include "client/caller.h"
 #include "client/fields.h"
+#include "env/posix/host_process.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/process.h"
 
@@ -57,6 +59,29 @@ class BlockingClient final : public Client {
   std::optional<Result<Response>> result_ MR_GUARDED_BY(mutex_);
 };
 
+/// Wraps the functions of a caller, which run on the client's thread. An exception ends the call,
+/// and is stored in `thrown`.
+void catch_exceptions(Request& request, BodySink& sink, std::exception_ptr& thrown) {
+  if (request.on_stream) {
+    request.on_stream = [&thrown, on_stream = std::move(request.on_stream)](const Response& head) {
+      try {
+        on_stream(head);
+      } catch (...) {
+        thrown = std::current_exception();
+      }
+    };
+  }
+  if (!sink) return;
+  sink = [&thrown, receive = std::move(sink)](std::string_view bytes) mutable {
+    try {
+      return !thrown && receive(bytes);
+    } catch (...) {
+      thrown = std::current_exception();
+      return false;
+    }
+  };
+}
+
 /// A client with an environment of its own, which it replaces in a forked child.
 class StandaloneClient final : public Client {
  public:
@@ -82,8 +107,11 @@ class StandaloneClient final : public Client {
                     "cannot continue after a fork: " + started.message() +
                         "; correct that, or create a new client in this process");
     }
+    std::exception_ptr thrown;
+    catch_exceptions(request, sink, thrown);
     Result<Response> response = process_->client->call(std::move(request), std::move(sink));
     if (cluster_id_.empty()) cluster_id_ = process_->cluster->id();
+    if (thrown) std::rethrow_exception(thrown);
     return response;
   }
 
@@ -118,6 +146,11 @@ std::string_view Response::field(std::string_view name) const {
 }
 
 Result<std::unique_ptr<Client>> Client::create(Options options) {
+  env::enter_host_process();
+  for (std::string* path :
+       {&options.ca_file, &options.cert_file, &options.key_file, &options.token_file}) {
+    MR_RETURN_IF_ERROR(env::make_absolute(*path));
+  }
   auto client = std::make_unique<StandaloneClient>(std::move(options));
   MR_RETURN_IF_ERROR(client->start());
   return std::unique_ptr<Client>(std::move(client));

@@ -1,4 +1,4 @@
-// The blocking client in a process that forks, against a server on the loopback interface.
+// The blocking client inside a program, against a server on the loopback interface.
 
 #include "multiraft/client.h"
 
@@ -6,7 +6,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <functional>
+#include <stdexcept>
 
 #include "client/testing/scripted_server.h"
 #include "env/posix/posix_env.h"
@@ -75,6 +77,31 @@ TEST_F(ForkTest, ChildThatUsesTheClient_OpensItsOwnConnection) {
   EXPECT_EQ(connection_of_a_write(), "1");
 }
 #endif
+
+TEST(BlockingClientTest, ExceptionsOfTheCallersFunctions_ReachTheCaller) {
+  ScriptedServer server{env::make_posix_environment(), {"127.0.0.1", 0}, {answer(200, "body")}};
+  const auto client = Client::create(
+      {.endpoints = {"127.0.0.1:" + std::to_string(server.port())}, .timeout_ms = 120'000});
+  Request request;
+  request.method = "GET";
+  request.target = "/k";
+  const auto throws = [](std::string_view) -> bool { throw std::out_of_range("sink"); };
+  EXPECT_THROW((void)(*client)->call(request, throws), std::out_of_range);
+
+  Request streamed = request;
+  streamed.on_stream = [](const Response&) { throw std::length_error("on_stream"); };
+  EXPECT_THROW((void)(*client)->call(streamed, throws), std::length_error);
+
+  const Result<Response> response = (*client)->call(request);
+  ASSERT_EQ(response.status(), Status::ok());
+  EXPECT_EQ(response->body, "body");
+}
+
+TEST(BlockingClientTest, RelativePathsOfCredentials_AreMadeAbsolute) {
+  const auto client = Client::create({.endpoints = {"127.0.0.1:1"}, .token_file = "no-such-token"});
+  const std::string absolute = std::filesystem::current_path() / "no-such-token";
+  EXPECT_TRUE(client.status().message().contains(absolute)) << client.status().message();
+}
 
 }  // namespace
 }  // namespace multiraft::client::testing

@@ -32,7 +32,7 @@ class AuthenticatedStream : public Stream {
 
 /// Valid as long as the stream.
 inline const Peer& peer_of(const Stream& stream) {
-  static const Peer kUnknown;
+  static const Peer& kUnknown = *new Peer;  // Never destroyed: nodes may run during exit().
   const auto* authenticated = dynamic_cast<const AuthenticatedStream*>(&stream);
   return authenticated != nullptr ? authenticated->peer() : kUnknown;
 }

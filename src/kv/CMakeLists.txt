@@ -33,11 +33,12 @@ mr_module(kv
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
           rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
-          rocks/deferred_copies.cc rocks/rocks_commit.cc
+          rocks/deferred_copies.cc rocks/rocks_commit.cc rocks/own_threads.cc
           fence_command.cc fence_runner.cc write_fences.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
+target_compile_definitions(mr_kv PUBLIC ${MR_ROCKSDB_DEFINITIONS})
 
 # Tests put a failing disk under RocksDB.
 mr_testing(mr_kv_testing
@@ -69,6 +70,8 @@ mr_test(kv_idempotency_test
 mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc
   DEPS mr_kv_testing)
+
+mr_test(kv_threads_test SOURCES rocks/own_threads_test.cc DEPS mr_kv multiraft::rocksdb)
 
 mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing)
 

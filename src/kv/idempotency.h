@@ -47,7 +47,7 @@ std::optional<Execution> decode_execution(std::string_view value);
 /// The row of the mark in a range that begins with `start`.
 std::string merge_mark_row(std::string_view start);
 /// The contents of a mark: it has no time, which every request has.
-inline const Execution kMergeMark{};
+inline std::string encode_merge_mark() { return encode_execution({}); }
 
 /// What an index knows about one request.
 struct RememberedRequest {

@@ -293,7 +293,7 @@ Status share_idempotency_marks(const RangeDescriptor& descriptor, std::string_vi
     if (!*mark) continue;
     const std::string contents((*mark)->value);
     // Otherwise it is a request with this idempotency key, which stays where it is.
-    if (contents == encode_execution(kMergeMark) || Horizon::decode(contents)) {
+    if (contents == encode_merge_mark() || Horizon::decode(contents)) {
       rows.put(Space::kIdempotency, idempotency_row(key, token), ValueHead((*mark)->revision),
                contents);
     }
@@ -306,7 +306,7 @@ Status join_idempotency_marks(const RangeDescriptor& left, std::string_view righ
   if (keeps_inherited) {
     rows.erase(Space::kIdempotency, merge_mark_row(right_start), revision);
     rows.put(Space::kIdempotency, merge_mark_row(left.start), ValueHead(revision),
-             encode_execution(kMergeMark));
+             encode_merge_mark());
   }
   Result<std::optional<Horizon>> joined = read_horizon(right_start, rows);
   if (!joined || !*joined) return joined.status();

@@ -10,17 +10,12 @@
 #include "base/backoff.h"
 #include "base/mutex.h"
 #include "env/clock.h"
-#include "env/posix/posix_env.h"
+#include "env/posix/posix_clock.h"
+#include "env/posix/system_random.h"
 
 namespace multiraft::library {
 
-/// Never destroyed, because threads of the program may still use it while the process exits.
-inline env::Environment& callers_environment() {
-  static env::Environment* const environment = env::make_posix_environment().release();
-  return *environment;
-}
-
-inline uint64_t random_number() { return callers_environment().random_u64(); }
+inline uint64_t random_number() { return env::system_random_u64(); }
 
 /// 128 random bits as text.
 inline std::string random_id() {
@@ -32,9 +27,7 @@ class RetryTimer {
  public:
   explicit RetryTimer(int64_t timeout_ms) : timeout_ms_(timeout_ms) {}
 
-  int64_t passed_ms() const {
-    return (callers_environment().clock().now() - start_) / env::kMillisecond;
-  }
+  int64_t passed_ms() const { return (env::monotonic_now() - start_) / env::kMillisecond; }
   int64_t left_ms() const {
     const int64_t passed = passed_ms();
     return passed < timeout_ms_ ? timeout_ms_ - passed : 0;
@@ -50,7 +43,7 @@ class RetryTimer {
 
  private:
   const int64_t timeout_ms_;
-  const env::MonotonicTime start_ = callers_environment().clock().now();
+  const env::MonotonicTime start_ = env::monotonic_now();
   Backoff backoff_{2 * env::kMillisecond, 250 * env::kMillisecond};
 };
 

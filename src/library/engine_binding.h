@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "env/env.h"
+#include "library/thread_access.h"
 #include "multiraft/options.h"
 #include "multiraft/state_machine.h"
 #include "multiraft/status.h"
@@ -20,6 +21,11 @@ class EngineOnDisk final : public StateMachineEngine {
  public:
   EngineOnDisk(std::unique_ptr<StateMachineEngine> engine, std::string directory)
       : engine_(std::move(engine)), directory_(std::move(directory)) {}
+  ~EngineOnDisk() override {
+    if (!threads_.check()) {
+      [[maybe_unused]] const StateMachineEngine* const leaked = engine_.release();
+    }
+  }
 
   StateMachineEngine& engine() const { return *engine_; }
   const std::string& directory() const { return directory_; }
@@ -36,7 +42,8 @@ class EngineOnDisk final : public StateMachineEngine {
   Status keeps_up() const override { return engine_->keeps_up(); }
 
  private:
-  const std::unique_ptr<StateMachineEngine> engine_;
+  const ThreadAccess threads_;
+  std::unique_ptr<StateMachineEngine> engine_;
   const std::string directory_;
 };
 

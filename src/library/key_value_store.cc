@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "env/posix/host_process.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/outcome.h"
@@ -49,13 +50,15 @@ Result<std::unique_ptr<StateMachineEngine>> key_value_engine(const KeyValueEngin
   if (options.directory.empty()) {
     return std::unique_ptr<StateMachineEngine>(kv::make_memory_engine());
   }
+  env::enter_host_process();
   kv::RocksOptions rocks;
   rocks.directory = options.directory;
+  MR_RETURN_IF_ERROR(env::make_absolute(rocks.directory));
   rocks.block_cache_bytes = options.cache_bytes;
   auto engine = kv::make_rocksdb_engine(rocks);
   if (!engine) return engine.status();
   return std::unique_ptr<StateMachineEngine>(
-      std::make_unique<library::EngineOnDisk>(std::move(*engine), options.directory));
+      std::make_unique<library::EngineOnDisk>(std::move(*engine), rocks.directory));
 }
 
 Result<uint64_t> KeyValueStore::put(std::string_view key, std::string_view value) {

@@ -14,6 +14,11 @@ uint32_t KeyspaceGate::next_worker() {
 }
 
 bool KeyspaceGate::post(uint32_t worker, Work work) {
+  if (!threads_.check()) {
+    // Destroying it could close a stream, which belongs to the worker.
+    [[maybe_unused]] const Work* const leaked = new Work(std::move(work));
+    return false;
+  }
   const MutexLock lock(mutex_);
   if (node_ == nullptr) {
     work = nullptr;  // Under the lock: it may hold a stream, and those of a worker share state.

@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/task.h"
+#include "library/thread_access.h"
 #include "library/waiting.h"
 #include "multiraft/node_host.h"
 #include "node/kv_node.h"
@@ -36,6 +37,7 @@ class KeyspaceGate {
   /// node stops first: kCancelled, or `if_interrupted` once `begin` may have run.
   template <class T, class Begin>
   Result<T> call(uint32_t worker, StatusCode if_interrupted, Begin begin) {
+    MR_RETURN_IF_ERROR(threads_.check());
     expect_thread_of_program();
     bool posted = false;
     std::optional<Result<T>> result = wait_for<Result<T>>([&](SlotFiller<Result<T>> done) {
@@ -54,6 +56,7 @@ class KeyspaceGate {
  private:
   void expect_thread_of_program();
 
+  const ThreadAccess threads_;
   Mutex mutex_;
   node::KvNode* node_ MR_GUARDED_BY(mutex_);
   const uint32_t workers_;

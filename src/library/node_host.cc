@@ -1,12 +1,14 @@
 #include "multiraft/node_host.h"
 
 #include <atomic>
+#include <exception>
+#include <new>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/sorted_ids.h"
 #include "env/memory/memory_environment.h"
+#include "env/posix/host_process.h"
 #include "env/posix/posix_env.h"
 #include "library/composition.h"
 #include "library/engine_binding.h"
@@ -16,11 +18,11 @@
 #include "library/public_types.h"
 #include "library/reports.h"
 #include "library/start_node.h"
+#include "library/thread_access.h"
 #include "library/waiting.h"
 #include "node/secure_node.h"
 #include "service/leader_transfer.h"
 #include "state_dir/init_marker.h"
-#include "state_dir/repair.h"
 
 namespace multiraft {
 namespace library {
@@ -31,17 +33,17 @@ constexpr int64_t kSnapshotNs = 30 * env::kSecond;
 /// A node that was silent for longer counts as disconnected.
 constexpr int64_t kSilentNs = 3 * env::kSecond;
 
-Status cancelled() { return {StatusCode::kCancelled, "the node was stopped"}; }
+Status node_stopped() { return {StatusCode::kCancelled, "the node was stopped"}; }
 
 Status group_zero() { return {StatusCode::kInvalidArgument, "group 0 is the cluster's own"}; }
 
 void refuse_proposal(NodeHost::OnProposed& done) {
-  done({Outcome::kNotApplied, cancelled(), {}, {}});
+  done({Outcome::kNotApplied, node_stopped(), {}, {}});
 }
 void abandon_proposal(NodeHost::OnProposed& done) {
   done({Outcome::kUnknown, Status(StatusCode::kUnknownOutcome, "the node was stopped"), {}, {}});
 }
-void abandon_read(NodeHost::OnReadable& done) { done(cancelled(), nullptr); }
+void abandon_read(NodeHost::OnReadable& done) { done(node_stopped(), nullptr); }
 
 std::unique_ptr<env::Environment> environment_for(const Options& options,
                                                   security::NodeSecurity& security) {
@@ -63,6 +65,14 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
         plain_node_(kv_node_ ? nullptr : std::make_unique<node::Node>(*env_, reports_)),
         node_(kv_node_ ? kv_node_->node() : *plain_node_) {}
   ~EmbeddedNode() override { EmbeddedNode::stop(); }
+  /// A forked child that exits destroys its copy of a global node, and must leave it untouched.
+  static void operator delete(EmbeddedNode* node, std::destroying_delete_t) {
+    if (!node->threads_.check()) return;
+    node->~EmbeddedNode();
+    ::operator delete(node);
+  }
+  static void* operator new(size_t bytes) { return ::operator new(bytes); }
+  static void operator delete(void* memory) { ::operator delete(memory); }
 
   Status start(const VersionRange& versions);
   void stop() override;
@@ -71,6 +81,11 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   std::shared_ptr<KeyspaceGate> keyspace_gate() override { return gate_; }
   /// Aborts on a worker, which would wait for itself. False if the node is being stopped.
   bool may_wait();
+  /// Why a call has ended without a result.
+  Status cancelled() const {
+    Status access = threads_.check();
+    return access ? node_stopped() : access;
+  }
 
   void propose_async(GroupId group, SharedBytes command, OnProposed done) override;
   void read_async(GroupId group, Consistency consistency, OnReadable done) override;
@@ -104,6 +119,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   Status start_with_keyspace(node::NodeOptions options);
   void await_replicas(env::MonotonicTime deadline, std::shared_ptr<SlotFiller<Status>> done);
   bool is_member_of(GroupId group);
+  bool is_gone() const { return stopped_ || !threads_.check(); }
   Status explained(GroupId group, Status status);
   Status change(registry::RegistryCommand command, Force force = Force::kNo);
   env::Executor& executor_of(GroupId group) {
@@ -121,9 +137,10 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
     return await<T>(std::forward<Begin>(begin)).value_or(cancelled());
   }
 
+  const ThreadAccess threads_;
   Options options_;
   LateCalls late_calls_;
-  Listener nobody_;
+  StandardErrorListener nobody_;
   Reports reports_;
   const std::unique_ptr<env::Environment> system_;
   const std::unique_ptr<security::NodeSecurity> security_;
@@ -181,6 +198,7 @@ Status EmbeddedNode::start_with_keyspace(node::NodeOptions options) {
 }
 
 void EmbeddedNode::stop() {
+  if (!threads_.check()) return;
   (void)may_wait();
   if (stopping_.exchange(true)) return;
   kv_node_ ? kv_node_->drain() : node_.drain();
@@ -198,7 +216,7 @@ void EmbeddedNode::stop() {
 }
 
 bool EmbeddedNode::may_wait() {
-  if (stopping_ || !node_.started()) return false;
+  if (stopping_ || !threads_.check() || !node_.started()) return false;
   for (uint32_t i = 0; i < node_.host().workers(); ++i) {
     MR_ASSERT_MSG(!node_.host().executor(i).in_executor(),
                   "a thread of the node waits for the node: use the calls with a callback");
@@ -263,6 +281,7 @@ Status EmbeddedNode::explained(GroupId group, Status status) {
 }
 
 void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed done) {
+  if (!threads_.check()) return done({Outcome::kNotApplied, cancelled(), {}, {}});
   if (stopping_) {
     return late_calls_.add([done = std::move(done)]() mutable { refuse_proposal(done); });
   }
@@ -287,6 +306,7 @@ void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed 
 }
 
 void EmbeddedNode::read_async(GroupId group, Consistency consistency, OnReadable done) {
+  if (!threads_.check()) return done(cancelled(), nullptr);
   OwedCall owed(late_calls_, std::move(done), &abandon_read);
   if (stopping_) return;
   if (Status refused = group ? check_serving(node_) : group_zero(); !refused) {
@@ -302,14 +322,21 @@ void EmbeddedNode::read_async(GroupId group, Consistency consistency, OnReadable
 
 Status EmbeddedNode::visit(GroupId group, Consistency consistency,
                            absl::AnyInvocable<void(const StateMachine&)> look) {
-  return await_status([&](SlotFiller<Status> filler) {
+  std::exception_ptr thrown;
+  Status status = await_status([&](SlotFiller<Status> filler) {
     read_async(group, consistency,
-               [&look, filler = std::move(filler)](const Status& status,
-                                                   const StateMachine* machine) mutable {
-                 if (machine != nullptr) look(*machine);
-                 filler(status);
+               [&look, &thrown, filler = std::move(filler)](const Status& permit,
+                                                            const StateMachine* machine) mutable {
+                 try {
+                   if (machine != nullptr) look(*machine);
+                 } catch (...) {
+                   thrown = std::current_exception();
+                 }
+                 filler(permit);
                });
   });
+  if (thrown) std::rethrow_exception(thrown);
+  return status;
 }
 
 // -- Groups and members.
@@ -355,7 +382,7 @@ Status EmbeddedNode::remove_node(NodeId node, Force force) {
 
 std::vector<OperationStatus> EmbeddedNode::operations() {
   std::vector<OperationStatus> list;
-  if (stopped_) return list;
+  if (is_gone()) return list;
   const auto view = node_.controller().view();
   for (const auto& record : view->operations().all()) {
     list.push_back({record->id.value, kind_of(record->kind), state_of(record->state), record->group,
@@ -385,22 +412,11 @@ Result<GroupStatus> EmbeddedNode::group_status(GroupId group) {
   const auto found = await_status<Result<host::ReplicaStatus>>(
       [&](auto filler) { node_.host().status(group, executor_of(group), std::move(filler)); });
   if (!found) return found.status();
-  GroupStatus status;
-  status.group = group;
-  status.role = role_of(found->raft);
-  status.leader = found->raft.soft_state.leader.node();
-  status.term = found->raft.hard_state.term;
-  status.first_index = found->first_index;
-  status.last_index = found->last_index;
-  status.commit_index = found->raft.hard_state.commit;
-  status.applied_index = found->raft.applied_index;
-  status.members = members_of(found->raft.conf_state);
-  status.stopped = found->stopped;
-  return status;
+  return status_of(group, *found);
 }
 
 std::vector<GroupId> EmbeddedNode::groups() {
-  if (stopped_) return {};
+  if (is_gone()) return {};
   std::vector<GroupId> groups = node_.controller().view()->groups_of(options_.id);
   std::erase(groups, registry::kRegistryGroup);
   return groups;
@@ -408,7 +424,7 @@ std::vector<GroupId> EmbeddedNode::groups() {
 
 std::vector<NodeStatus> EmbeddedNode::nodes() {
   std::vector<NodeStatus> nodes;
-  if (stopped_) return nodes;
+  if (is_gone()) return nodes;
   const env::MonotonicTime now = env_->clock().now();
   const auto view = node_.controller().view();
   for (const registry::NodeRecord& node : view->nodes()) {
@@ -431,17 +447,11 @@ Result<RecoveryReport> EmbeddedNode::unsafe_recover(std::vector<NodeId> lost, Re
   });
   if (!result) return cancelled();
   if (!result->status) return result->status;
-  RecoveryReport report;
-  for (const cluster::RecoveryPlan::Group& group : result->plan.groups) {
-    report.groups.push_back(
-        {group.group, group.survivor.node(), group.last_index, contains(result->led, group.group)});
-  }
-  report.gone = result->plan.gone;
-  return report;
+  return report_of(*result);
 }
 
 Status EmbeddedNode::unsafe_accept_lost_keys() {
-  if (stopped_) return cancelled();
+  if (is_gone()) return cancelled();
   const auto view = node_.controller().view();
   for (const registry::FenceRecord& fence : view->fences().fences) {
     if (!fence.is_loss()) continue;
@@ -463,17 +473,16 @@ Result<RebuildReport> EmbeddedNode::unsafe_rebuild_registry(RepairMode mode) {
   });
   if (!result) return cancelled();
   if (!result->status) return result->status;
-  RebuildReport report;
-  for (const registry::KnownGroup& known : result->plan.groups)
-    report.groups.push_back(known.group);
-  report.silent = result->silent;
-  return report;
+  return report_of(*result);
 }
 
 }  // namespace
 
 Result<std::unique_ptr<NodeHost>> start_node(Options options, Listener* listener,
                                              const VersionRange& versions) {
+  env::enter_host_process();
+  MR_RETURN_IF_ERROR(env::make_absolute(options.state_dir));
+  MR_RETURN_IF_ERROR(env::make_absolute(options.security_dir));
   auto node = std::make_unique<EmbeddedNode>(std::move(options), listener);
   MR_RETURN_IF_ERROR(node->start(versions));
   return std::unique_ptr<NodeHost>(std::move(node));
@@ -485,28 +494,16 @@ Result<std::unique_ptr<NodeHost>> NodeHost::start(Options options, Listener* lis
   return library::start_node(std::move(options), listener, kSupportedVersions);
 }
 
-Status NodeHost::init(const std::string& directory) {
-  if (directory.empty()) return {StatusCode::kInvalidArgument, "state_dir is missing"};
-  return state_dir::write_init_marker(env::make_posix_environment()->file_system(), directory);
-}
-
 ProposalResult NodeHost::propose(GroupId group, std::string_view command) {
   auto* const embedded = dynamic_cast<library::EmbeddedNode*>(this);
   if (embedded != nullptr && !embedded->may_wait()) {
-    return {Outcome::kNotApplied, library::cancelled(), {}, {}};
+    return {Outcome::kNotApplied, embedded->cancelled(), {}, {}};
   }
   auto result = library::wait_for<ProposalResult>([&](library::SlotFiller<ProposalResult> filler) {
     propose_async(group, SharedBytes::copy_of(command), std::move(filler));
   });
   if (result) return std::move(*result);
   return {Outcome::kUnknown, Status(StatusCode::kUnknownOutcome, "the node was stopped"), {}, {}};
-}
-
-Status give_up_replicas(const std::string& state_dir) {
-  const auto env = env::make_posix_environment();
-  const auto plan = state_dir::plan_repair(env->file_system(), state_dir);
-  if (!plan) return plan.status();
-  return state_dir::apply_repair(*env, *plan);
 }
 
 }  // namespace multiraft

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/sorted_ids.h"
+#include "library/reports.h"
 
 namespace multiraft::library {
 
@@ -41,6 +43,38 @@ Status status_of(const cluster::ChangeResult& result) {
       return {StatusCode::kConflict, "the change was cancelled"};
   }
   return Status::ok();
+}
+
+GroupStatus status_of(GroupId group, const host::ReplicaStatus& replica) {
+  GroupStatus status;
+  status.group = group;
+  status.role = role_of(replica.raft);
+  status.leader = replica.raft.soft_state.leader.node();
+  status.term = replica.raft.hard_state.term;
+  status.first_index = replica.first_index;
+  status.last_index = replica.last_index;
+  status.commit_index = replica.raft.hard_state.commit;
+  status.applied_index = replica.raft.applied_index;
+  status.members = members_of(replica.raft.conf_state);
+  status.stopped = replica.stopped;
+  return status;
+}
+
+RecoveryReport report_of(const cluster::RecoveryResult& result) {
+  RecoveryReport report;
+  for (const cluster::RecoveryPlan::Group& group : result.plan.groups) {
+    report.groups.push_back(
+        {group.group, group.survivor.node(), group.last_index, contains(result.led, group.group)});
+  }
+  report.gone = result.plan.gone;
+  return report;
+}
+
+RebuildReport report_of(const cluster::RebuildResult& result) {
+  RebuildReport report;
+  for (const registry::KnownGroup& known : result.plan.groups) report.groups.push_back(known.group);
+  report.silent = result.silent;
+  return report;
 }
 
 registry::MemberPlace place_of(const GroupMember& member) {

@@ -10,6 +10,9 @@ namespace multiraft::library {
 Outcome proposal_outcome(const Status& status);
 Role role_of(const raft::RaftStatus& raft);
 Status status_of(const cluster::ChangeResult& result);
+GroupStatus status_of(GroupId group, const host::ReplicaStatus& replica);
+RecoveryReport report_of(const cluster::RecoveryResult& result);
+RebuildReport report_of(const cluster::RebuildResult& result);
 registry::MemberPlace place_of(const GroupMember& member);
 OperationStatus::Kind kind_of(registry::OperationKind kind);
 OperationStatus::State state_of(registry::OperationState state);

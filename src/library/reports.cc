@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "env/posix/host_process.h"
 #include "registry/types.h"
 
 namespace multiraft::library {
@@ -63,6 +64,11 @@ std::vector<GroupMember> members_of(const raft::ConfState& state) {
   return members;
 }
 
+void StandardErrorListener::on_stopped(StopReason, const Status& status) {
+  env::write_to_standard_error(
+      "multiraft: the node no longer takes part in its cluster: " + status.message() + "\n");
+}
+
 void Reports::when_ready(Callback<void(Status)> done) {
   Status status;
   {
@@ -108,6 +114,11 @@ void Reports::stopped(const Status& why) {
 }
 
 void Reports::on_fatal(const Status& status) {
+  // Also with a listener, which may ignore this event, or log it to a buffer that is never flushed.
+  env::write_to_standard_error("multiraft: the process exits with status " +
+                               std::to_string(kDiskFailure) +
+                               " after a disk failure: " + status.message() +
+                               "; check the disk, and start the program again\n");
   listener_.on_disk_failure(status);
   // Destructors would still answer other nodes, which must not happen after a disk failure.
   std::_Exit(kDiskFailure);

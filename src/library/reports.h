@@ -16,6 +16,12 @@ namespace multiraft::library {
 /// Sorted by node.
 std::vector<GroupMember> members_of(const raft::ConfState& state);
 
+/// Takes the place of a listener that the program has not passed, so that no node stops silently.
+class StandardErrorListener final : public Listener {
+ public:
+  void on_stopped(StopReason reason, const Status& status) override;
+};
+
 class Reports final : public node::NodeListener, public env::EventLog {
  public:
   /// `listener` must outlive this object.

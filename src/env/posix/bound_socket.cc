@@ -4,8 +4,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
+#include <thread>
 
 #include "env/posix/errno_text.h"
+#include "env/posix/forks.h"
 #include "env/posix/socket_address.h"
 
 namespace multiraft::env {
@@ -32,7 +35,8 @@ struct Bound {
 Bound bind_to(const SocketAddress& address, SocketKind kind, bool dual_stack) {
   const bool listens = kind == SocketKind::kListener;
   const int type = listens ? SOCK_STREAM : SOCK_DGRAM;
-  UniqueFd fd(::socket(address.family(), type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  UniqueFd fd = open_unshared(
+      [&] { return ::socket(address.family(), type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); });
   if (!fd) return {UniqueFd(), errno};
   const int on = 1;
   // Without this a restarted node waits a minute for its own old connections (TIME_WAIT). For
@@ -42,7 +46,12 @@ Bound bind_to(const SocketAddress& address, SocketKind kind, bool dual_stack) {
     const int only_v6 = dual_stack ? 0 : 1;
     ::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &only_v6, sizeof only_v6);
   }
-  if (::bind(fd.get(), address.raw(), address.length) != 0) return {UniqueFd(), errno};
+  while (::bind(fd.get(), address.raw(), address.length) != 0) {
+    const int error = errno;
+    // A new child may still have the socket of a node that has just stopped.
+    if (error != EADDRINUSE || !has_just_forked()) return {UniqueFd(), error};
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
   if (listens && ::listen(fd.get(), SOMAXCONN) != 0) return {UniqueFd(), errno};
   return {std::move(fd), 0};
 }

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "env/posix/errno_text.h"
+#include "env/posix/forks.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_stream.h"
 #include "env/posix/socket_address.h"
@@ -79,7 +80,8 @@ class Connector final : public ExecutorResident, public std::enable_shared_from_
   }
 
   int begin(const SocketAddress& remote) {
-    UniqueFd fd(::socket(remote.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    UniqueFd fd = open_unshared(
+        [&] { return ::socket(remote.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); });
     if (!fd) return errno;
     if (::connect(fd.get(), remote.raw(), remote.length) != 0 && errno != EINPROGRESS) {
       return errno;

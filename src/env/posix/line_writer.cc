@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +13,7 @@
 
 #include "base/coverage.h"
 #include "base/mutex.h"
+#include "env/posix/start_thread.h"
 #include "env/posix/unique_fd.h"
 
 namespace multiraft::env {
@@ -60,10 +59,6 @@ struct LineWriter::State {
 };
 
 void LineWriter::State::run() {
-  // Signals belong to the main thread, and a lost reader must not end the process.
-  sigset_t all;
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, nullptr);
   std::string piece;
   mutex.lock();
   for (;;) {
@@ -90,9 +85,7 @@ void LineWriter::State::run() {
 }
 
 LineWriter::LineWriter(Options options) : state_(std::make_shared<State>(std::move(options))) {
-  std::thread thread([state = state_] { state->run(); });
-  pthread_setname_np(thread.native_handle(), "mr-log-lines");
-  thread.detach();
+  start_thread("mr-log-lines", [state = state_] { state->run(); }).detach();
 }
 
 LineWriter::~LineWriter() {

@@ -79,7 +79,7 @@ bool is_own_host(const std::string& host) {
 }
 
 const std::string& full_host_name() {
-  static const std::string name = [] {
+  static const std::string& name = *new std::string([] {
     std::string known = host_name();
     addrinfo hints{};
     hints.ai_flags = AI_CANONNAME;
@@ -88,7 +88,7 @@ const std::string& full_host_name() {
     if (found->ai_canonname != nullptr) known = found->ai_canonname;
     ::freeaddrinfo(found);
     return known;
-  }();
+  }());
   return name;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "env/posix/bound_socket.h"
+#include "env/posix/forks.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/socket_address.h"
 
@@ -61,7 +62,8 @@ class DatagramState final : public ExecutorResident,
     core_->attach(*this);
     for (Socket& socket : sockets_) {
       // The original descriptor is used for sending; a duplicate of the same socket is watched.
-      UniqueFd watched(::fcntl(socket.fd.get(), F_DUPFD_CLOEXEC, 0));
+      UniqueFd watched =
+          open_unshared([&] { return ::fcntl(socket.fd.get(), F_DUPFD_CLOEXEC, 0); });
       socket.signal = std::make_unique<ReactorDescriptor>(core_->reactor());
       // Fails only without descriptors or memory right at the start; the node works without it.
       if (watched && socket.signal->assign(std::move(watched)) == 0) wait(socket);

@@ -1,9 +1,5 @@
 #include "env/posix/posix_env.h"
 
-#include <sys/random.h>
-
-#include <cerrno>
-
 #include "base/assert.h"
 #include "env/posix/connector.h"
 #include "env/posix/own_machine.h"
@@ -13,6 +9,7 @@
 #include "env/posix/posix_file_system.h"
 #include "env/posix/posix_listener.h"
 #include "env/posix/resolver.h"
+#include "env/posix/system_random.h"
 #include "env/posix/uring_writer.h"
 
 namespace multiraft::env {
@@ -76,12 +73,7 @@ class PosixEnvironment final : public Environment {
   Network& network() override { return network_; }
   EventLog& event_log() override { return event_log_; }
 
-  uint64_t random_u64() override {
-    uint64_t bits = 0;
-    // Eight bytes are always returned at once, but the first call after boot may be interrupted.
-    while (::getrandom(&bits, sizeof bits, 0) != sizeof bits) MR_ASSERT(errno == EINTR);
-    return bits;
-  }
+  uint64_t random_u64() override { return system_random_u64(); }
 
   std::unique_ptr<Executor> start_executor(const std::string& name) override {
     return std::make_unique<PosixExecutor>(name);

@@ -1,40 +1,14 @@
 #include "env/posix/posix_executor.h"
 
-#include <pthread.h>
-#include <signal.h>
-
 #include <utility>
 
 #include "base/assert.h"
+#include "env/posix/start_thread.h"
 
 namespace multiraft::env {
 namespace {
 
 thread_local const BlockingExecutor* t_blocking = nullptr;
-
-/// Signals that end or control the process belong to the main thread. A handler on a worker's
-/// thread would interrupt it at any point.
-sigset_t signals_of_main() {
-  sigset_t set;
-  sigemptyset(&set);
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGPIPE}) {
-    sigaddset(&set, signal);
-  }
-  return set;
-}
-
-template <class Body>
-std::thread start_thread(const std::string& name, Body body) {
-  // The new thread inherits the mask, so there is no moment without it.
-  const sigset_t blocked = signals_of_main();
-  sigset_t before;
-  pthread_sigmask(SIG_BLOCK, &blocked, &before);
-  std::thread thread(std::move(body));
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  constexpr size_t kNameBytesMax = 15;
-  pthread_setname_np(thread.native_handle(), name.substr(0, kNameBytesMax).c_str());
-  return thread;
-}
 
 }  // namespace
 

@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "env/posix/errno_text.h"
+#include "env/posix/forks.h"
 #include "env/posix/posix_file.h"
 
 namespace multiraft::env {
@@ -50,19 +51,27 @@ int open_flags(OpenMode mode) {
 class PosixFileLock final : public FileLock {
  public:
   explicit PosixFileLock(UniqueFd fd) : fd_(std::move(fd)) {}
+  /// Closing does not release the lock while a child has a copy of the descriptor. For the same
+  /// reason, a child must not unlock its copy.
+  ~PosixFileLock() override {
+    if (::getpid() == owner_) ::flock(fd_.get(), LOCK_UN);
+  }
 
  private:
   UniqueFd fd_;
+  const pid_t owner_ = ::getpid();
 };
 
-/// The holder of the lock, as written in the file; empty if unknown.
+/// Describes the holder of the lock, whose id is in the file.
 std::string holder_of(int fd) {
   char text[32];
   const ssize_t n = ::pread(fd, text, sizeof text, 0);
-  if (n <= 0) return "";
   long pid = 0;
-  if (std::from_chars(text, text + n, pid).ec != std::errc()) return "";
-  return " (process " + std::to_string(pid) + ")";
+  if (n <= 0 || std::from_chars(text, text + n, pid).ec != std::errc()) return "another process";
+  const std::string id = " (process " + std::to_string(pid) + ")";
+  // Processes in different containers often have the same id.
+  return pid == ::getpid() ? "this process" + id + " or another process with the same id"
+                           : "another process" + id;
 }
 
 void write_holder(int fd) {
@@ -190,11 +199,12 @@ Status PosixFileSystem::sync_directory(const std::string& path) {
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) {
   UniqueFd fd = open_descriptor(path, O_RDWR | O_CREAT);
   if (!fd) return SystemError{errno, "open lock file " + path}.status();
+  fd = open_unshared([&] { return fd.release(); });
   while (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EINTR) continue;
     if (errno != EWOULDBLOCK) return SystemError{errno, "lock " + path}.status();
     return Status(StatusCode::kUnavailable,
-                  "lock " + path + ": another process" + holder_of(fd.get()) + " holds it");
+                  "lock " + path + ": " + holder_of(fd.get()) + " holds it");
   }
   write_holder(fd.get());
   return std::unique_ptr<FileLock>(std::make_unique<PosixFileLock>(std::move(fd)));

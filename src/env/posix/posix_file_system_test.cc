@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -200,6 +201,25 @@ TEST_F(PosixFileSystemTest, Lock_RefusesAnotherProcess_AndEndsWithIt) {
   lock->reset();
   EXPECT_EQ(lock_in_another_process(fs_, path("LOCK")), StatusCode::kOk);
   EXPECT_TRUE(fs_.lock(path("LOCK")));
+}
+
+TEST_F(PosixFileSystemTest, Lock_EndsWithItsOwner_AndNotWithACopyInAChild) {
+  auto lock = fs_.lock(path("LOCK"));
+  const pid_t child = ::fork();
+  if (child == 0) {
+    lock->reset();
+    ::_exit(0);
+  }
+  ASSERT_EQ(::waitpid(child, nullptr, 0), child);
+  EXPECT_THAT(fs_.lock(path("LOCK")).status().message(), HasSubstr("this process"));
+
+  const pid_t worker = ::fork();
+  while (worker == 0) ::pause();
+  ASSERT_GT(worker, 0);
+  lock->reset();
+  EXPECT_TRUE(fs_.lock(path("LOCK")));
+  ::kill(worker, SIGKILL);
+  ::waitpid(worker, nullptr, 0);
 }
 
 TEST_F(PosixFileSystemTest, Space_IsPositive) {

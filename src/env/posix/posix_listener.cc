@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "env/posix/bound_socket.h"
+#include "env/posix/forks.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_stream.h"
 #include "env/posix/socket_address.h"
@@ -86,8 +87,9 @@ class ListenerState final : public ExecutorResident,
   /// Returns 0 if there may be another connection.
   int accept_one() {
     SocketAddress remote;
-    UniqueFd fd(
-        ::accept4(socket_->fd(), remote.raw(), &remote.length, SOCK_NONBLOCK | SOCK_CLOEXEC));
+    UniqueFd fd = open_unshared([&] {
+      return ::accept4(socket_->fd(), remote.raw(), &remote.length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    });
     if (!fd) return is_about_one_connection(errno) ? 0 : errno;
     Result<std::unique_ptr<Stream>> stream = adopt_stream(core_, std::move(fd), remote);
     if (stream) on_accept_(std::move(*stream));

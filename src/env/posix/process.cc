@@ -1,7 +1,6 @@
 #include "env/posix/process.h"
 
 #include <dirent.h>
-#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -22,6 +21,7 @@
 #include <system_error>
 
 #include "env/posix/control_group.h"
+#include "env/posix/host_process.h"
 
 namespace multiraft::env {
 namespace {
@@ -130,9 +130,7 @@ void exit_when_resources_run_out(int status) {
   std::set_terminate([] {
     const std::string_view text = missing_resource();
     if (text.empty()) return former();
-    // Standard error may be a full pipe that nobody reads.
-    pollfd output{STDERR_FILENO, POLLOUT, 0};
-    if (::poll(&output, 1, 0) > 0) (void)!::write(STDERR_FILENO, text.data(), text.size());
+    write_to_standard_error(text);
     std::_Exit(exit_status);
   });
 }

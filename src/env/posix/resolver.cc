@@ -4,10 +4,10 @@
 #include <map>
 #include <string>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "base/mutex.h"
+#include "env/posix/start_thread.h"
 
 namespace multiraft::env {
 namespace {
@@ -51,7 +51,9 @@ Resolver::~Resolver() {
   dropped.swap(state_->names);
 }
 
-void Resolver::start_detached(std::function<void()> run) { std::thread(std::move(run)).detach(); }
+void Resolver::start_detached(std::function<void()> run) {
+  start_thread("mr-resolver", std::move(run)).detach();
+}
 
 void Resolver::find(const Address& address, Callback<void(Answer)> found) {
   std::vector<SocketAddress> known;

@@ -12,13 +12,16 @@ class UniqueFd {
  public:
   UniqueFd() = default;
   explicit UniqueFd(int fd) : fd_(fd) {}
-  UniqueFd(UniqueFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  /// `close` takes the place of ::close(). Do not release() such a descriptor.
+  UniqueFd(int fd, void (*close)(int)) : fd_(fd), close_(close) {}
+  UniqueFd(UniqueFd&& other) noexcept : fd_(std::exchange(other.fd_, -1)), close_(other.close_) {}
   UniqueFd& operator=(UniqueFd other) noexcept {
     std::swap(fd_, other.fd_);
+    std::swap(close_, other.close_);
     return *this;
   }
   ~UniqueFd() {
-    if (fd_ >= 0) ::close(fd_);
+    if (fd_ >= 0) close_(fd_);
   }
 
   int get() const { return fd_; }
@@ -27,6 +30,7 @@ class UniqueFd {
 
  private:
   int fd_ = -1;
+  void (*close_)(int) = [](int fd) { ::close(fd); };
 };
 
 }  // namespace multiraft::env

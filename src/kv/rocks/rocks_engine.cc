@@ -12,8 +12,10 @@
 #include "base/feature.h"
 #include "base/field_codec.h"
 #include "base/progress.h"
+#include "env/own_thread.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/idempotency_disk.h"
+#include "kv/rocks/own_threads.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_open.h"
 #include "kv/rocks/yielding_jobs.h"
@@ -71,7 +73,8 @@ uint64_t property_of(rocksdb::DB& db, const std::string& name) {
 RocksEngine::RocksEngine(const RocksOptions& options)
     : options_(options),
       listener_(std::make_shared<RocksListener>(options.write_buffer_bytes)),
-      env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
+      own_env_(options.env ? nullptr : make_env_with_own_threads()),
+      env_(with_passing_errors(options.env ? *options.env : *own_env_)),
       rocks_options_(make_rocks_options(options, listener_)),
       room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())),
       recovery_fence_(std::make_shared<RecoveryFence>(room_)),
@@ -98,7 +101,11 @@ Status RocksEngine::start() {
   MR_RETURN_IF_ERROR(
       from_rocks(env.CreateDirIfMissing(options_.directory), "create " + options_.directory));
   make_directory_private(options_);
-  const rocksdb::Status opened = open_rocks(rocks_options_, options_.directory, db_);
+  // Opening starts RocksDB's timer thread, which must not inherit the caller's signal mask.
+  rocksdb::Status opened;
+  env::start_own_thread("rocksdb", [&] {
+    opened = open_rocks(rocks_options_, options_.directory, db_);
+  }).reset();
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
   level0_compactor_->start(*db_);
   expiry_.emplace(*db_);

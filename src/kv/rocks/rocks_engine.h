@@ -324,6 +324,7 @@ class RocksEngine final : public KvEngine {
 
   const RocksOptions options_;
   const std::shared_ptr<RocksListener> listener_;
+  const std::unique_ptr<rocksdb::Env> own_env_;  ///< Null if the options name an environment.
   const std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options rocks_options_;
   std::shared_ptr<CompactionRoom> room_;

@@ -110,11 +110,13 @@ class ArenaIterator final : public MemtableIterator {
  public:
   using MemtableIterator::MemtableIterator;
   ~ArenaIterator() override {
-    struct Free {
-      void operator()(void* memory) const { ::operator delete(memory); }
+    // A plain pointer stays valid for a destructor that reads keys while its thread exits.
+    static thread_local void* last = nullptr;
+    struct FreeLast {
+      ~FreeLast() { ::operator delete(std::exchange(last, nullptr)); }
     };
-    static thread_local std::unique_ptr<void, Free> last;
-    last.reset(this);
+    [[maybe_unused]] static thread_local const FreeLast at_end_of_thread;
+    ::operator delete(std::exchange(last, this));
   }
   ArenaIterator(const ArenaIterator&) = delete;
   ArenaIterator& operator=(const ArenaIterator&) = delete;
