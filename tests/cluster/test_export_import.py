@@ -265,3 +265,9 @@ def test_an_empty_prefix_asks_first(ctl):
     assert "ALL keys" in ctl("del", "--prefix", "", status=2)
     ctl("del", "--prefix", "a/", "--timeout", "1m")
     assert ctl("scan", "--count") == b"1\n"
+
+
+def test_PipeThatCannotBeCopied_NamesTheDirectoryAndItsError(ctl, tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "missing"))
+    said = ctl("import", "-", data=b'{"key":"a","value":"1"}\n', status=2)
+    assert f"{tmp_path}/missing: No such file or directory; set TMPDIR" in said

@@ -20,8 +20,12 @@ Result<TwoPassFile> TwoPassFile::open(const std::string& path) {
   const std::string directory = temporary_directory();
   std::string& name = input.copy_name_;
   name = directory + "/multiraftctl-XXXXXX";
-  input.file_.reset(fdopen(mkstemp(name.data()), "w+b"));
-  if (!input.file_) return Status(StatusCode::kIoError, file_error(name) + "; set TMPDIR");
+  const int descriptor = mkstemp(name.data());
+  if (descriptor >= 0) input.file_.reset(fdopen(descriptor, "w+b"));
+  if (!input.file_) {
+    return Status(StatusCode::kIoError,
+                  file_error(directory) + "; set TMPDIR to a directory that can be written");
+  }
   unlink(name.c_str());
   const Result<env::SpaceInfo> space =
       env::make_posix_environment()->file_system().space(directory);
