@@ -109,6 +109,19 @@ Result<agent::FollowOptions> read_follow_options(const Arguments& arguments) {
   return options;
 }
 
+/// Removes the file that an earlier process may have left, and lets the agent create it again.
+Status prepare_ready_file(env::FileSystem& fs, const std::string& path,
+                          agent::FollowOptions& options) {
+  if (const Status removed = fs.remove(path); !removed && removed.code() != StatusCode::kNotFound) {
+    return {StatusCode::kInvalidArgument, "--ready-file: " + removed.message()};
+  }
+  options.on_ready = [&fs, path, log = options.log] {
+    const Status written = fs.write_file_atomically(path, "");
+    if (!written) log("cannot create the file of --ready-file: " + written.message());
+  };
+  return Status::ok();
+}
+
 Exit run_follow(Session& session, const Arguments& arguments) {
   env::Environment& env = session.environment();
   Result<agent::FollowOptions> options = read_follow_options(arguments);
@@ -122,6 +135,11 @@ Exit run_follow(Session& session, const Arguments& arguments) {
                  agent::time_text(agent::wall_ms(env.clock())).c_str(),
                  printable_message(text).c_str());
   };
+  if (arguments.has("ready-file")) {
+    const Status prepared =
+        prepare_ready_file(env.file_system(), arguments.text("ready-file"), *options);
+    if (!prepared) return session.refuse_usage(prepared.message());
+  }
   // An idle stream has a heartbeat every ten seconds, so a longer silence is a node that hangs.
   client::Options limits = session.options().client;
   limits.silence_timeout_ms = std::min<int64_t>(limits.silence_timeout_ms, 15'000);
@@ -215,6 +233,9 @@ Command follow_command() {
             "times --every if that is longer)"},
            {"adopt-epoch", "ID",
             "let a location that holds another history continue with this epoch of the cluster"},
+           {"ready-file", "FILE",
+            "create this file once the agent has reached the cluster and read the location, for a "
+            "readiness probe"},
            kParallelOption}),
       run_follow,
       kChangesCluster,

@@ -97,6 +97,7 @@ client_api::Failure Agent::take_turn() {
     options_.log("if health reports " + name_ + ", run multiraftctl backup forget " + name_);
   }
   if (failure) return *failure;
+  if (options_.on_ready) options_.on_ready();
 
   const std::shared_ptr<backup::Clients> clients = make_clients_();
   failure = acquire(found.identity, [clients] { clients->stop(); });

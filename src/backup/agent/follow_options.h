@@ -2,6 +2,7 @@
 // The settings of an agent.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "backup/progress.h"
@@ -27,6 +28,9 @@ struct FollowOptions {
   /// If this is the cluster's epoch, the location continues with it although it holds another.
   std::string adopt_epoch;
   backup::Progress log;  ///< Gets one line for each event, on any thread.
+  /// Called whenever the agent has reached the cluster and has read its location, before it takes
+  /// the turn or stands by. May be null.
+  std::function<void()> on_ready{};
 
   /// What health is promised, in seconds. A copy is as old as its interval when the next one
   /// begins, and saving may take as long again.
