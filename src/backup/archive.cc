@@ -158,10 +158,14 @@ Result<Archive> read_archive(storage::Storage& storage) {
   const std::string name(kListName);
   const Result<std::string> text = storage::read_small(storage, name, kListBytesMax);
   if (text.status().code() == StatusCode::kNotFound) {
+    const std::string place = storage.describe("");
+    const char* const advice = place.starts_with("s3://")
+                                   ? ". If it was deleted in a bucket with versioning, give an "
+                                     "earlier time with --s3-as-of"
+                                   : "";
     return Status(StatusCode::kNotFound,
-                  storage.describe("") +
-                      " holds no backup, or one that was interrupted: there is no " + name +
-                      " in it");
+                  place + " holds no backup, or one that was interrupted: there is no " + name +
+                      " in it" + advice);
   }
   if (!text) return text.status();
   auto archive = decode_archive(*text);

@@ -201,8 +201,10 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   }
   session.show_progress("");
   show(session, archive, std::move(files));
-  // A storage that fails says nothing about the files.
-  if (exit == Exit::kOk || !damage.empty()) report_verified(session, archive, damage);
+  // A storage that fails says nothing about the present files, and neither do earlier versions.
+  if ((exit == Exit::kOk || !damage.empty()) && !arguments.has(kAsOfOption.name)) {
+    report_verified(session, archive, damage);
+  }
   if (exit != Exit::kOk) return exit;
   return report_lost_keys(session, **source) || archive.is_partial() ? Exit::kUnhealthy : exit;
 }
@@ -369,22 +371,22 @@ std::vector<Command> backup_commands() {
       {"backup inspect",
        "Lists the contents of a backup, or the times that a continuous backup can restore.",
        {kLocation},
-       location_options({{"at", "TIME", "show to which times a restore with this option returns"},
-                         kEpochOption,
-                         {"points", "", "list each restore point"}}),
+       source_options({{"at", "TIME", "show to which times a restore with this option returns"},
+                       kEpochOption,
+                       {"points", "", "list each restore point"}}),
        run_inspect,
        kShowsCluster,
        {excludes("at", {"points"})}},
       {"backup verify",
        "Reads a whole backup and reports any corruption.",
        {kLocation},
-       location_options({}),
+       source_options({}),
        run_verify,
        kShowsCluster},
       {"backup restore",
        "Restores a backup into a new cluster, or a part of it into any cluster.",
        {kLocation},
-       location_options(with_rollback_options(
+       source_options(with_rollback_options(
            {kAtOption,
             kEpochOption,
             {"dry-run", "", "check the files and the cluster, but change nothing"},

@@ -8,9 +8,11 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <optional>
 #include <utility>
 
 #include "backup/agent/catalog.h"
+#include "backup/agent/times.h"
 #include "backup/s3/s3.h"
 #include "backup/storage/packing.h"
 #include "base/typed_path.h"
@@ -53,9 +55,12 @@ bool is_remote_address(std::string_view path) {
   for (size_t at = 0; at < first.size(); ++at) {
     if (first[at] == ':' && (!is_colon_of_time(first, at) || first.find('@') < at)) return true;
   }
-  constexpr std::array<std::string_view, 5> kDomains = {
-      ".amazonaws.com", ".googleapis.com", ".core.windows.net", ".r2.cloudflarestorage.com",
-      ".backblazeb2.com"};
+  constexpr std::array<std::string_view, 6> kDomains = {".amazonaws.com",
+                                                        ".amazonaws.eu",
+                                                        ".googleapis.com",
+                                                        ".core.windows.net",
+                                                        ".r2.cloudflarestorage.com",
+                                                        ".backblazeb2.com"};
   return path.starts_with("\\\\") || path.starts_with("s3//") ||
          std::ranges::any_of(kDomains, [&](auto domain) { return first.ends_with(domain); });
 }
@@ -85,8 +90,8 @@ Status check_backup_directory(const Arguments& arguments) {
         "this name, put ./ before the path");
   }
   // Otherwise a forgotten s3:// would leave the backup on this machine.
-  for (const OptionSpec& option : kS3Options) {
-    if (!arguments.has(option.name)) continue;
+  for (const OptionSpec& option : source_options({})) {
+    if (!option.name.starts_with("s3-") || !arguments.has(option.name)) continue;
     return invalid_location("--" + std::string(option.name) +
                             " needs a location like s3://BUCKET/PREFIX");
   }
@@ -108,17 +113,31 @@ Result<std::string> checked_s3_url(const std::string& url) {
   return invalid_location("the S3 URL ends with whitespace. Remove that" + literal);
 }
 
+Result<std::optional<int64_t>> read_as_of_ns(const Arguments& arguments) {
+  if (!arguments.has(kAsOfOption.name)) return std::optional<int64_t>();
+  const Result<uint64_t> time_ms = agent::typed_time(arguments.text(kAsOfOption.name));
+  if (!time_ms) {
+    return Status(StatusCode::kInvalidArgument,
+                  "--s3-as-of takes a time with a zone, such as 2031-01-31T12:00:00Z");
+  }
+  constexpr uint64_t kTimeMsMax = INT64_MAX / env::kMillisecond;
+  return std::optional(static_cast<int64_t>(std::min(*time_ms, kTimeMsMax)) * env::kMillisecond);
+}
+
 Result<std::unique_ptr<storage::Storage>> open_unpacked(env::Environment& env,
                                                         const Arguments& arguments) {
   const std::string& location = arguments.text(kLocation.name);
   if (s3::is_s3_url(location)) {
     const Result<std::string> url = checked_s3_url(location);
     if (!url) return url.status();
+    const Result<std::optional<int64_t>> as_of_ns = read_as_of_ns(arguments);
+    if (!as_of_ns) return as_of_ns.status();
     return s3::open_bucket(
         env, {.url = *url,
               .endpoint = arguments.text("s3-endpoint"),
               .region = arguments.text("s3-region"),
               .credentials_file = arguments.text("s3-credentials"),
+              .as_of_ns = *as_of_ns,
               .variable = aws_variable,
               .run_command = [](const std::string& command) { return env::run_command(command); }});
   }
@@ -131,6 +150,12 @@ Result<std::unique_ptr<storage::Storage>> open_unpacked(env::Environment& env,
 std::vector<OptionSpec> location_options(std::vector<OptionSpec> others) {
   others.push_back({"key-file", "FILE", "the key with which the backup is encrypted"});
   others.insert(others.end(), kS3Options.begin(), kS3Options.end());
+  return others;
+}
+
+std::vector<OptionSpec> source_options(std::vector<OptionSpec> others) {
+  others = location_options(std::move(others));
+  others.push_back(kAsOfOption);
   return others;
 }
 
@@ -168,7 +193,7 @@ std::string place_word(const std::string& place) {
 
 std::string location_words(const Arguments& arguments) {
   std::string words = place_word(arguments.text(kLocation.name));
-  for (const OptionSpec& option : location_options({})) {
+  for (const OptionSpec& option : source_options({})) {
     if (!arguments.has(option.name)) continue;
     const std::string& value = arguments.text(option.name);
     words += " --" + std::string(option.name) + " " +

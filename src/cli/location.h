@@ -13,8 +13,15 @@ namespace multiraft::cli {
 
 inline const ArgumentSpec kLocation = {"LOCATION", "a directory, or s3://BUCKET/PREFIX"};
 
+/// With this option, the location shows an earlier time and cannot be changed.
+inline constexpr OptionSpec kAsOfOption = {
+    "s3-as-of", "TIME",
+    "read a bucket with versioning as it was at this time, before files were deleted or replaced"};
+
 /// `others`, followed by the options that open_location() reads.
 std::vector<OptionSpec> location_options(std::vector<OptionSpec> others);
+/// The same with kAsOfOption, for a command that works without changing the location.
+std::vector<OptionSpec> source_options(std::vector<OptionSpec> others);
 /// Compresses what is written, unless the command has and was given --uncompressed. Makes no
 /// request. kInvalidArgument says which argument is wrong. `env` outlives the result.
 Result<std::unique_ptr<storage::Storage>> open_location(env::Environment& env,

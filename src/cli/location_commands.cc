@@ -168,6 +168,7 @@ void show_catalog(Session& session, const agent::Catalog& catalog, bool lists_po
 /// A copy has the identity of its original, so its result must not reach that record.
 bool may_report(Session& session, const Arguments& arguments, storage::Storage& location,
                 const agent::Identity& identity) {
+  if (arguments.has(kAsOfOption.name)) return false;
   const std::unique_ptr<client::Client> client = brief_client(session);
   if (!client) return true;
   std::optional<agent::Record> record;

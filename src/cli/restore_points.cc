@@ -269,7 +269,8 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
     opened.epoch_option = " --epoch " + catalog->selected_history();
     session.complain("the restore point is from epoch " + catalog->selected_history());
   }
-  if (!arguments.has("dry-run")) {
+  // Retention cannot remove the earlier versions of files.
+  if (!arguments.has("dry-run") && !arguments.has(kAsOfOption.name)) {
     opened.hold.emplace(session.environment(), location, *plan,
                         [&session](const std::string& text) { session.complain(text); });
     opened.release_at_signal.emplace(session.environment(), [&opened] { opened.hold->release(); });

@@ -312,7 +312,7 @@ Command rollback_command() {
       "backup rollback",
       "Undoes a mistake: returns some keys of a cluster in use to their state in a backup.",
       {kLocation},
-      location_options(with_rollback_options(
+      source_options(with_rollback_options(
           {kAtOption,
            kEpochOption,
            {"prefix", "PREFIX", "the keys with this prefix"},

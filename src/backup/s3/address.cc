@@ -113,7 +113,17 @@ bool is_s3_url(std::string_view location) {
 std::string encode_value(std::string_view value) { return percent_encode(value, "-._~"); }
 
 std::string amazon_domain(const std::string& region) {
+  if (region.starts_with("eusc-")) return region + ".amazonaws.eu";
   return region + (region.starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com");
+}
+
+std::string Address::key_of(std::string_view name) const {
+  return storage::join_names(prefix, name);
+}
+
+std::string Address::prefix_of(std::string_view directory) const {
+  const std::string key = key_of(directory);
+  return key.empty() ? key : key + "/";
 }
 
 std::string Address::url_of(std::string_view key, const Query& query) const {

@@ -18,6 +18,10 @@ struct Address {
   std::string bucket_url;  ///< Without a slash at the end.
   bool has_bucket_in_host = false;
 
+  /// The key of a file of the storage.
+  std::string key_of(std::string_view name) const;
+  /// It ends with a slash, so that the directory "prod" does not include "production".
+  std::string prefix_of(std::string_view directory) const;
   /// An empty `key` is the bucket itself. The URL is in the canonical form of Signature Version 4,
   /// so that it is sent exactly as it is signed.
   std::string url_of(std::string_view key, const Query& query) const;

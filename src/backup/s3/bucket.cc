@@ -1,10 +1,11 @@
 // A storage with one object per file. with_parts() keeps the objects small.
 
-#include <algorithm>
 #include <set>
 #include <utility>
 
 #include "backup/s3/client.h"
+#include "backup/s3/listing.h"
+#include "backup/s3/past_bucket.h"
 #include "backup/s3/s3.h"
 #include "backup/storage/names.h"
 #include "base/assert.h"
@@ -63,20 +64,7 @@ class Bucket final : public storage::Storage {
       if (bytes <= kListingBytesMax) return Status::ok();
       return Status(StatusCode::kTooLarge, describe(directory) + " has too many objects to list");
     }));
-    storage::Listing listing;
-    for (const std::string& name : names) {
-      const size_t slash = name.find('/');
-      std::string component = name.substr(0, slash);
-      // Consoles create an empty object with the name of the directory itself.
-      if (!storage::check_name(component)) continue;
-      if (slash == std::string::npos) {
-        (storage::is_temporary_name(name) ? listing.leftovers : listing.files).push_back(name);
-      } else if (listing.directories.empty() || listing.directories.back() != component) {
-        listing.directories.push_back(std::move(component));
-      }
-    }
-    std::ranges::sort(listing.directories);
-    return listing;
+    return listing_of(names);
   }
 
   Status remove(const std::string& name) override {
@@ -85,7 +73,7 @@ class Bucket final : public storage::Storage {
   }
 
   Status remove_tree(const std::string& directory) override {
-    const std::string prefix = prefix_of(directory);
+    const std::string prefix = client_->address().prefix_of(directory);
     return for_each_page(directory, true, [&](const std::vector<std::string>& page) {
       std::vector<std::string> keys;
       for (const std::string& name : page) {
@@ -105,21 +93,13 @@ class Bucket final : public storage::Storage {
   }
 
  private:
-  std::string key_of(const std::string& name) const {
-    return storage::join_names(client_->address().prefix, name);
-  }
-
-  /// It ends with a slash, so that the directory "prod" does not include "production".
-  std::string prefix_of(const std::string& directory) const {
-    const std::string key = key_of(directory);
-    return key.empty() ? key : key + "/";
-  }
+  std::string key_of(const std::string& name) const { return client_->address().key_of(name); }
 
   /// Passes on the keys and common prefixes of each page, relative to `directory`.
   Status for_each_page(const std::string& directory, bool is_recursive,
                        absl::FunctionRef<Status(const std::vector<std::string>&)> take) {
     if (!directory.empty()) MR_RETURN_IF_ERROR(storage::check_name(directory));
-    const std::string prefix = prefix_of(directory);
+    const std::string prefix = client_->address().prefix_of(directory);
     const auto faulty = [&](const char* why) {
       return Status(StatusCode::kIoError, "cannot list " + describe(directory) + ": " + why);
     };
@@ -152,7 +132,10 @@ Result<std::unique_ptr<storage::Storage>> open_bucket(env::Environment& env,
   MR_ASSERT(options.parts.part_bytes <= kObjectBytesMax);
   auto client = Client::open(env, options);
   if (!client) return client.status();
-  return storage::with_parts(env, std::make_unique<Bucket>(std::move(*client)), options.parts);
+  return storage::with_parts(env,
+                             options.as_of_ns ? past_bucket(std::move(*client), *options.as_of_ns)
+                                              : std::make_unique<Bucket>(std::move(*client)),
+                             options.parts);
 }
 
 }  // namespace multiraft::s3

@@ -134,7 +134,7 @@ Client::Client(env::Environment& env, Address address, CredentialOrigin credenti
     : env_(env),
       address_(std::move(address)),
       transfers_(std::move(transfers)),
-      credentials_(env.clock(), std::move(credentials)),
+      credentials_(env, std::move(credentials)),
       limits_(limits) {}
 
 Status Client::put(const std::string& key, std::string_view body) {
@@ -164,8 +164,10 @@ bool Client::has_content(const std::string& key, std::string_view content) {
   return read && content.empty();
 }
 
-Status Client::get(const std::string& key, storage::ByteSink sink) {
-  Download download{address_.url_of(key, {}), describe(key), sink};
+Status Client::get(const std::string& key, storage::ByteSink sink, const std::string& version_id) {
+  Query query;
+  if (!version_id.empty()) query["versionId"] = version_id;
+  Download download{address_.url_of(key, query), describe(key), sink};
   MR_RETURN_IF_ERROR(retry("read " + describe(key),
                            [&](Attempt& attempt) { return continue_download(download, attempt); }));
   return download.final_error;
@@ -249,6 +251,23 @@ Result<ListPage> Client::list(const std::string& prefix, const std::string& toke
   return page;
 }
 
+Result<VersionPage> Client::list_versions(const std::string& prefix, const VersionMarker& after) {
+  Query query = {{"versions", ""}, {"prefix", prefix}};
+  if (!after.key.empty()) query["key-marker"] = after.key;
+  if (!after.id.empty()) query["version-id-marker"] = after.id;
+  const HttpRequest request{Method::kGet, address_.url_of("", query)};
+  Result<VersionPage> page = VersionPage();
+  const Status status = retry("list the versions in " + describe(prefix), [&](Attempt& attempt) {
+    MR_RETURN_IF_ERROR(exchange(request, attempt));
+    page = parse_version_page(attempt.body);
+    return page.status();
+  });
+  // Callers take kNotFound for a file that is absent.
+  if (status.code() == StatusCode::kNotFound) return Status(StatusCode::kIoError, status.message());
+  MR_RETURN_IF_ERROR(status);
+  return page;
+}
+
 std::string Client::describe(const std::string& key) const {
   return "s3://" + address_.bucket + (key.empty() ? "" : "/") + key;
 }
@@ -312,6 +331,9 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
                 attempt.credentials);
 
   if (error.code == "NoSuchKey") return {StatusCode::kNotFound, "there is no such object"};
+  if (error.code == "NoSuchVersion") {
+    return {StatusCode::kIoError, text + ". Suspend the lifecycle rule that expires old versions"};
+  }
   if (error.code == "NoSuchBucket") {
     return {StatusCode::kInvalidArgument,
             "the bucket does not exist; create it, or check its name and the S3 endpoint"};

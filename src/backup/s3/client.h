@@ -31,12 +31,15 @@ class Client {
 
   Status put(const std::string& key, std::string_view body);
   /// After an interruption, it continues with the next byte of the same version of the object.
-  Status get(const std::string& key, storage::ByteSink sink);
+  /// An empty `version_id` means the current version.
+  Status get(const std::string& key, storage::ByteSink sink, const std::string& version_id = "");
   Status remove(const std::string& key);
   /// Removes at most 1,000 objects, in one request if the service supports that.
   Status remove_many(const std::vector<std::string>& keys);
   /// `token` is empty for the first page. Unless `is_recursive`, keys are grouped at "/".
   Result<ListPage> list(const std::string& prefix, const std::string& token, bool is_recursive);
+  /// `after` is empty for the first page.
+  Result<VersionPage> list_versions(const std::string& prefix, const VersionMarker& after);
 
   const Address& address() const { return address_; }
   std::string describe(const std::string& key) const;

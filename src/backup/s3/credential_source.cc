@@ -140,13 +140,26 @@ Result<CredentialOrigin> choose_credentials(env::FileSystem& fs, Transfers& tran
                 "the role of an EC2 instance is used automatically");
 }
 
+CredentialSource::~CredentialSource() {
+  env::Executor* renewer = nullptr;
+  {
+    const MutexLock lock(mutex_);
+    renewer = renewer_.get();
+  }
+  if (renewer != nullptr) renewer->stop();
+}
+
 Result<Credentials> CredentialSource::current() {
   std::optional<Credentials> old;
   uint64_t seen_fetches = 0;
   {
     const MutexLock lock(mutex_);
-    const env::MonotonicTime now = clock_.now_since_boot();
+    const env::MonotonicTime now = env_.clock().now_since_boot();
     if (current_ && (!current_->expires_ns || now < renew_at_)) return *current_;
+    if (current_ && (!expires_at_ || now < *expires_at_)) {
+      if (!is_renewing_) start_renewal();
+      return *current_;
+    }
     // The other threads continue with the old credentials meanwhile.
     renew_at_ = now + kRenewalPauseNs;
     old = current_;
@@ -155,6 +168,17 @@ Result<Credentials> CredentialSource::current() {
   Result<Credentials> fetched = fetch(seen_fetches);
   if (!fetched && old) return *old;
   return fetched;
+}
+
+void CredentialSource::start_renewal() {
+  is_renewing_ = true;
+  if (!renewer_) renewer_ = env_.start_blocking_executor("s3-credentials");
+  renewer_->post([this, seen_fetches = fetches_] {
+    // A failure is reported if S3 rejects the old credentials.
+    (void)fetch(seen_fetches);
+    const MutexLock lock(mutex_);
+    is_renewing_ = false;
+  });
 }
 
 Result<Credentials> CredentialSource::replace(const Credentials& rejected) {
@@ -179,11 +203,14 @@ Result<Credentials> CredentialSource::fetch(uint64_t seen_fetches) {
   Result<Credentials> fetched = origin_.fetch();
   const MutexLock lock(mutex_);
   ++fetches_;
-  const int64_t lifetime_ns = fetched ? fetched->expires_ns.value_or(0) - clock_.wall_ns() : 0;
-  renew_at_ = clock_.now_since_boot() + std::max(kRenewalPauseNs, lifetime_ns / 2);
+  const int64_t lifetime_ns =
+      fetched ? fetched->expires_ns.value_or(0) - env_.clock().wall_ns() : 0;
+  const env::MonotonicTime now = env_.clock().now_since_boot();
+  renew_at_ = now + std::max(kRenewalPauseNs, lifetime_ns / 2);
   if (fetched) {
     last_failure_ = Status::ok();
     current_ = *fetched;
+    expires_at_ = lifetime_ns > 0 ? std::optional(now + lifetime_ns) : std::nullopt;
     return fetched;
   }
   last_failure_ = {fetched.status().code(),

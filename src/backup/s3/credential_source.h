@@ -46,15 +46,18 @@ Result<CredentialOrigin> choose_credentials(env::FileSystem& fs, Transfers& tran
                                             const Options& options, const std::string& region,
                                             const std::optional<SelectedProfile>& profile);
 
-/// Thread-safe. Calls block while they fetch, and one fetch serves all threads that wait for it.
+/// Thread-safe. One fetch serves all threads that wait for it.
 class CredentialSource {
  public:
-  /// `clock` outlives it.
-  CredentialSource(const env::Clock& clock, CredentialOrigin origin)
-      : clock_(clock), origin_(std::move(origin)) {}
+  /// `env` outlives it.
+  CredentialSource(env::Environment& env, CredentialOrigin origin)
+      : env_(env), origin_(std::move(origin)) {}
+  /// Waits for a renewal that is under way.
+  ~CredentialSource();
 
-  /// Fetches the credentials at first, and again after half of their lifetime. It fails only if it
-  /// has never had any, because S3 is the judge of whether the old ones are still valid.
+  /// Blocks for a fetch at first, and once the credentials have expired. After half of their
+  /// lifetime, another thread renews them. It fails only if it has never had any, because S3 is the
+  /// judge of whether the old ones are still valid.
   Result<Credentials> current();
   /// Fetches the credentials at once, unless others have already replaced the rejected ones.
   Result<Credentials> replace(const Credentials& rejected);
@@ -63,13 +66,18 @@ class CredentialSource {
  private:
   /// `seen_fetches` is the value of `fetches_` with which the caller has decided to fetch.
   Result<Credentials> fetch(uint64_t seen_fetches);
+  void start_renewal() MR_REQUIRES(mutex_);
 
-  const env::Clock& clock_;
+  env::Environment& env_;
   const CredentialOrigin origin_;
   Mutex fetch_mutex_;  ///< Held during a fetch, and taken before `mutex_`.
   Mutex mutex_;
   std::optional<Credentials> current_ MR_GUARDED_BY(mutex_);
   env::MonotonicTime renew_at_ MR_GUARDED_BY(mutex_);
+  /// Empty if their lifetime is unknown, as when the clock is ahead of the provider's.
+  std::optional<env::MonotonicTime> expires_at_ MR_GUARDED_BY(mutex_);
+  bool is_renewing_ MR_GUARDED_BY(mutex_) = false;
+  std::unique_ptr<env::Executor> renewer_ MR_GUARDED_BY(mutex_);  ///< Null until the first renewal.
   uint64_t fetches_ MR_GUARDED_BY(mutex_) = 0;
   Status last_failure_ MR_GUARDED_BY(mutex_);  ///< Ok if the last fetch has succeeded.
 };

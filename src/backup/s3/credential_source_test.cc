@@ -21,8 +21,11 @@ class CredentialSourceTest : public testing::Test {
     if (lifetime_s_) issued.expires_ns = env_.clock().wall_ns() + *lifetime_s_ * env::kSecond;
     return issued;
   }
+  /// Returns the key that is in use once a renewal that is due has finished.
   std::string key_after(int64_t seconds) {
     env_.advance(seconds * env::kSecond);
+    (void)source_.current();
+    env_.run_until_idle();
     return source_.current()->access_key_id;
   }
 
@@ -30,7 +33,7 @@ class CredentialSourceTest : public testing::Test {
   std::optional<int64_t> lifetime_s_ = 3600;
   Status failure_;
   int fetches_ = 0;
-  CredentialSource source_{env_.clock(),
+  CredentialSource source_{env_,
                            {CredentialOrigin::Kind::kProvider, "it", [this] { return issue(); }}};
 };
 
@@ -40,6 +43,23 @@ TEST_F(CredentialSourceTest, Credentials_AreRenewedAfterHalfOfTheirLifetime) {
   lifetime_s_.reset();
   EXPECT_EQ(key_after(1), "2");
   EXPECT_EQ(key_after(1'000'000), "2");
+}
+
+TEST_F(CredentialSourceTest, ValidCredentials_AreUsedWhileOneRenewalRuns) {
+  EXPECT_EQ(key_after(0), "1");
+  env_.advance(1800 * env::kSecond);
+  EXPECT_EQ(source_.current()->access_key_id, "1");
+  EXPECT_EQ(source_.current()->access_key_id, "1");
+  EXPECT_EQ(fetches_, 1);
+  env_.run_until_idle();
+  EXPECT_EQ(source_.current()->access_key_id, "2");
+  EXPECT_EQ(fetches_, 2);
+}
+
+TEST_F(CredentialSourceTest, CredentialsThatExpiredWhileIdle_AreReplacedBeforeTheNextRequest) {
+  EXPECT_EQ(key_after(0), "1");
+  env_.advance(3600 * env::kSecond);
+  EXPECT_EQ(source_.current()->access_key_id, "2");
 }
 
 TEST_F(CredentialSourceTest, FailedRenewal_KeepsTheOldOnes_AndIsRetriedAfterAPause) {
@@ -81,19 +101,23 @@ TEST(RoleTest, WebIdentity_UsesTheStsOfItsRegion) {
   EXPECT_EQ(role_with(both)->value_or(Role()).url, "https://sts.eu-west-1.amazonaws.com");
   EXPECT_EQ(role_with(both, "cn-north-1")->value_or(Role()).url,
             "https://sts.cn-north-1.amazonaws.com.cn");
+  EXPECT_EQ(role_with(both, "eusc-de-east-1")->value_or(Role()).url,
+            "https://sts.eusc-de-east-1.amazonaws.eu");
 }
 
 TEST(RoleTest, ContainerToken_LeavesTheMachineOnlyOverTls) {
   const auto accepts = [](const char* url) {
     return role_with({{"AWS_CONTAINER_CREDENTIALS_FULL_URI", url}}).is_ok();
   };
-  for (const char* const url : {"https://a.example/c", "http://localhost", "http://[::1]",
-                                "http://[::1]:81/c", "http://127.0.0.1:81/c?d=@"}) {
+  for (const char* const url :
+       {"https://a.example/c", "http://localhost", "http://[::1]", "http://[::1]:81/c",
+        "http://127.0.0.1:81/c?d=@", "http://127.0.0.2", "http://127.255.0.9:81/c"}) {
     EXPECT_TRUE(accepts(url)) << url;
   }
   for (const char* const url :
        {"http://a.example/c", "http://127.0.0.1.example", "http://localhost:1@a.example/",
-        "http://localhost/ c", "https://", "file:///c", "localhost"}) {
+        "http://localhost/ c", "https://", "file:///c", "localhost", "http://127.0.0.256",
+        "http://127.a.b.example", "http://128.0.0.1"}) {
     EXPECT_FALSE(accepts(url)) << url;
   }
   const char* const relative = "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI";

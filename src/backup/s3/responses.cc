@@ -3,6 +3,7 @@
 #include <absl/functional/function_ref.h>
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_replace.h>
+#include <absl/time/time.h>
 #include <expat.h>
 
 #include <algorithm>
@@ -84,6 +85,16 @@ std::optional<ErrorBody> parse_error_at(const std::string& element, std::string_
   return error;
 }
 
+std::optional<ObjectVersion> version_of(TextFields fields, bool is_delete_marker) {
+  absl::Time modified;
+  if (fields["Key"].empty() || fields["VersionId"].empty() ||
+      !absl::ParseTime(absl::RFC3339_full, fields["LastModified"], &modified, nullptr)) {
+    return std::nullopt;
+  }
+  return ObjectVersion{fields["Key"], fields["VersionId"], absl::ToUnixNanos(modified),
+                       is_delete_marker, fields["IsLatest"] == "true"};
+}
+
 }  // namespace
 
 Result<ListPage> parse_list_page(std::string_view body) {
@@ -107,6 +118,36 @@ Result<ListPage> parse_list_page(std::string_view body) {
                   "the listing is truncated and has no continuation token; the service must "
                   "support ListObjectsV2");
   }
+  return page;
+}
+
+Result<VersionPage> parse_version_page(std::string_view body) {
+  VersionPage page;
+  std::string truncated;
+  TextFields fields;
+  bool is_valid = true;
+  const bool is_xml = walk_xml(body, [&](std::string_view path, const std::string& text) {
+    constexpr std::string_view kRoot = "/ListVersionsResult/";
+    if (!path.starts_with(kRoot)) return;
+    path.remove_prefix(kRoot.size());
+    if (path == "IsTruncated") truncated = text;
+    if (path == "NextKeyMarker") page.next.key = text;
+    if (path == "NextVersionIdMarker") page.next.id = text;
+    if (path.starts_with("Version/") || path.starts_with("DeleteMarker/")) {
+      fields[std::string(path.substr(path.find('/') + 1))] = text;
+    } else if (path == "Version" || path == "DeleteMarker") {
+      auto version = version_of(std::exchange(fields, {}), path == "DeleteMarker");
+      is_valid &= version.has_value();
+      if (version) page.versions.push_back(std::move(*version));
+    }
+  });
+  const bool has_end = truncated == "false" || (truncated == "true" && !page.next.key.empty());
+  if (!is_xml || !is_valid || !has_end) {
+    return Status(StatusCode::kIoError,
+                  "the response is not a complete listing of versions; --s3-as-of needs a service "
+                  "that supports ListObjectVersions");
+  }
+  if (truncated == "false") page.next = {};
   return page;
 }
 

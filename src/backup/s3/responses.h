@@ -1,6 +1,7 @@
 #pragma once
 // The XML bodies of S3 and STS.
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -20,6 +21,30 @@ struct ListPage {
 /// Returns kIoError unless the body is a complete listing, so that no other response can pass for
 /// an empty directory.
 Result<ListPage> parse_list_page(std::string_view body);
+
+struct ObjectVersion {
+  std::string key;
+  std::string id;
+  int64_t modified_ns = 0;  ///< Since 1970, by the clock of the service.
+  bool is_delete_marker = false;
+  bool is_latest = false;
+
+  bool operator==(const ObjectVersion&) const = default;
+};
+/// Where a listing of versions continues.
+struct VersionMarker {
+  std::string key;
+  std::string id;
+
+  bool operator==(const VersionMarker&) const = default;
+};
+/// One response to ListObjectVersions.
+struct VersionPage {
+  std::vector<ObjectVersion> versions;
+  VersionMarker next;  ///< Its key is empty on the last page.
+};
+/// Returns kIoError unless the body is a complete listing of versions.
+Result<VersionPage> parse_version_page(std::string_view body);
 
 struct ErrorBody {
   std::string code;

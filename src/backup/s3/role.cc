@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 #include <absl/strings/str_cat.h>
+#include <arpa/inet.h>
 
 #include <algorithm>
 #include <array>
@@ -19,9 +20,10 @@ namespace {
 
 constexpr size_t kRoleResponseBytesMax = size_t{64} << 10;
 constexpr const char* kEcsAgent = "http://169.254.170.2";
-/// The hosts that may get a container's token without TLS: loopback, and the agents of ECS and EKS.
-constexpr std::array<std::string_view, 6> kPlainHosts = {
-    "localhost", "127.0.0.1", "[::1]", "169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"};
+/// Besides 127.0.0.0/8, these may get a container's token without TLS: loopback, and the agents of
+/// ECS and EKS.
+constexpr std::array<std::string_view, 5> kPlainHosts = {"localhost", "[::1]", "169.254.170.2",
+                                                         "169.254.170.23", "[fd00:ec2::23]"};
 /// A token may be rejected just before the platform replaces it.
 constexpr std::array<std::string_view, 5> kTemporaryStsCodes = {
     "ExpiredToken", "ExpiredTokenException", "IDPCommunicationError", "InvalidIdentityToken",
@@ -47,6 +49,11 @@ std::string host_of_url(const std::string& url) {
   return authority.substr(0, authority.ends_with(']') ? authority.size() : authority.rfind(':'));
 }
 
+bool is_ipv4_loopback(const std::string& host) {
+  in_addr address{};
+  return host.starts_with("127.") && inet_pton(AF_INET, host.c_str(), &address) == 1;
+}
+
 Result<Role> web_identity_role(const Options& options, const std::string& region,
                                const std::string& token_file) {
   const std::string arn = variable_of(options, "AWS_ROLE_ARN");
@@ -68,8 +75,8 @@ Result<Role> web_identity_role(const Options& options, const std::string& region
 Result<Role> container_role(const Options& options, const std::string& variable,
                             const std::string& url) {
   const std::string host = host_of_url(url);
-  const bool is_safe =
-      url.starts_with("https://") || std::ranges::find(kPlainHosts, host) != kPlainHosts.end();
+  const bool is_safe = url.starts_with("https://") || is_ipv4_loopback(host) ||
+                       std::ranges::find(kPlainHosts, host) != kPlainHosts.end();
   if (host.empty() || !is_safe) {
     return invalid_role(variable +
                         " must name an https:// URL, loopback, or the agent of ECS or EKS");

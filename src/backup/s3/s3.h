@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,6 +19,8 @@ struct Options {
   std::string endpoint{};
   std::string region{};
   std::string credentials_file{};
+  /// Reads the versions that the objects had at this time since 1970, and refuses all changes.
+  std::optional<int64_t> as_of_ns{};
   /// Returns the value of an environment variable, or "". Only open_bucket() calls it.
   std::function<std::string(const std::string& name)> variable;
   /// Returns the output of a credential_process. Any thread may call it. Null refuses such
