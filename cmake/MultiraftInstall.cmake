@@ -92,10 +92,10 @@ set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(TARGETS multiraft multiraftctl multiraft-log COMPONENT programs)
 install(DIRECTORY ${packaging}/container ${packaging}/grafana ${packaging}/prometheus
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft USE_SOURCE_PERMISSIONS COMPONENT programs)
-# In the checkout, the chart's alerts are a link, which would break in a copy of the installed chart.
+# In the checkout, two files of the chart are links, which would break in a copy of the installed one.
 install(DIRECTORY ${packaging}/chart DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
-        COMPONENT programs PATTERN multiraft.rules.yml EXCLUDE)
-install(FILES ${packaging}/prometheus/multiraft.rules.yml
+        COMPONENT programs PATTERN multiraft.rules.yml EXCLUDE PATTERN rollout EXCLUDE)
+install(FILES ${packaging}/prometheus/multiraft.rules.yml ${packaging}/container/rollout
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft/chart COMPONENT programs)
 install(FILES ${packaging}/multiraft.conf ${packaging}/backup.env
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft COMPONENT programs)

@@ -13,18 +13,31 @@ replicas: 3
 # To lower `replicas`, first remove the nodes with `multiraftctl node remove`. Then confirm that by
 # setting this to the previous value of `replicas`, for one upgrade.
 scaleDownFrom: 0
+# The same confirmation for `helm template` and Argo CD. The refusal of the guards names its value.
+scaleDownGeneration: 0
+
+# Creates admission policies that refuse fewer replicas, other workers and the default image, even
+# in `helm rollback` or the output of `helm template`. Turn this off if you may not create objects
+# outside of the namespace.
+guards: true
+
+rollout:
+  # After each change, a Job replaces the outdated pods. It needs the Secret of monitoring.secret.
+  enabled: false
+  # Accepts the outage of groups with fewer than three voters, as in a cluster of one node.
+  allowSmallGroups: false
 
 zones:
   # Spreads the nodes over three zones, and labels each with its zone.
   enabled: true
   # Before Kubernetes 1.35, a pod has to read its zone from the Node object, and the chart creates a
-  # ClusterRole for that. Turn this off if somebody else grants the permission.
+  # ClusterRole for that. Turn this off from 1.35, or if somebody else grants the permission.
   clusterRole: true
 
 # The resources of each node. It gets 80% of the memory as -memory_mb.
 cpu: 1
 memory: 2Gi
-# The number of workers and the storage cannot be changed after the installation.
+# The number of workers cannot be changed after the installation.
 workers: 2
 storage:
   size: 20Gi
@@ -39,6 +52,12 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+
+# Lets the platform choose the user and group of all pods, as OpenShift requires. Otherwise they are
+# 10001.
+platformAssignsUser: false
+# The DNS domain of Kubernetes.
+clusterDomain: cluster.local
 
 security:
   # Further names for the certificate of the nodes, such as that of a load balancer. They are only
@@ -83,8 +102,10 @@ backup:
   nodeSelector: {}
   tolerations: []
 
-# A Job that restores a backup into a new cluster. It uses the key, the S3 settings and the
-# placement that `backup` has.
+# The next three Jobs are only for `helm template`, whose output you give to `kubectl create`. They
+# use the key, the S3 settings and the placement that `backup` has.
+#
+# Restores a backup into a new cluster, or a part of it into any cluster.
 restore:
   # s3://BUCKET/PREFIX. Without a location, there is no Job.
   location: ""
@@ -93,9 +114,29 @@ restore:
   # Required with a location. "add" lets the credentials in the backup work in this cluster, which
   # then replaces the saved one. "omit" leaves them out, as for a test copy.
   users: ""
-  # The Secret with the file `admin.token` of the new cluster.
+  # The Secret with the file `admin.token` of this cluster. A rollback uses it too.
   adminSecret: multiraft-security-admin
   # Further options of `multiraftctl backup restore`, such as --parallel=16.
+  extraArgs: []
+
+# Returns some keys to an earlier state.
+rollback:
+  # s3://BUCKET/PREFIX. Without a location, there is no Job.
+  location: ""
+  # A time such as "2030-01-31T12:00:00Z".
+  at: ""
+  # The prefix of the keys.
+  prefix: ""
+  # Without this, the Job only lists the keys that would change.
+  confirm: false
+  # Further options of `multiraftctl backup rollback`, such as --continue.
+  extraArgs: []
+
+# Reads all files of a backup to find damage.
+verify:
+  # s3://BUCKET/PREFIX. Without a location, there is no Job.
+  location: ""
+  # Further options of `multiraftctl backup verify`.
   extraArgs: []
 
 monitoring:

@@ -9,19 +9,31 @@
 #
 #   kubectl create secret generic multiraft-backup --from-file=token,key
 #   kubectl create secret generic multiraft-backup-s3 --from-env-file=aws.env
-# It has no permissions in Kubernetes. A role for S3 can trust it.
+# It has no permissions in Kubernetes. A role for S3 can trust it. The Jobs use it too.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: multiraft-backup
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: multiraft-backup
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   # One agent is active. The other one stands by, and takes over if the first stops reporting.
   replicas: 2
+  # An old agent stops only after a new one has reached the cluster and the bucket, and has stayed.
+  minReadySeconds: 30
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft-backup}
   template:
@@ -55,6 +67,11 @@ spec:
             - --base-every=24h
             - --keep=7d
             - --key-file=/etc/multiraft/backup/key
+            - --ready-file=/var/tmp/ready
+          readinessProbe:
+            exec: {command: [test, -e, /var/tmp/ready]}
+            periodSeconds: 5
+            timeoutSeconds: 5
           env:
             - {name: MULTIRAFTCTL_ENDPOINTS, value: "multiraft:9090"}
             - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/ca/ca.crt}

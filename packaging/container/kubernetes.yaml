@@ -12,6 +12,12 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft}
 ---
+# It has no permissions in Kubernetes. A role for S3 can trust it. The Jobs use it too.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft-backup
+---
 # It has no permissions. Before Kubernetes 1.35, find-zone needs the permission to get nodes.
 apiVersion: v1
 kind: ServiceAccount
@@ -58,6 +64,10 @@ kind: Service
 metadata:
   name: multiraft
 spec:
+  # BEGIN ZONES
+  # Prefers the nodes in the client's zone. Kubernetes before 1.34 lacks the name PreferSameZone.
+  trafficDistribution: PreferClose
+  # END ZONES
   selector: {app.kubernetes.io/name: multiraft}
   ports:
     - {name: api, port: 9090, appProtocol: https}
@@ -91,8 +101,8 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+        fsGroupChangePolicy: OnRootMismatch
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -214,7 +224,7 @@ spec:
               value: /etc/multiraft/security
             # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
             - name: MULTIRAFT_TLS_NAMES
-              value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local
+              value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,multiraft-nodes,multiraft-nodes.$(NAMESPACE),multiraft-nodes.$(NAMESPACE).svc,multiraft-nodes.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE),*.multiraft-nodes.$(NAMESPACE).svc,*.multiraft-nodes.$(NAMESPACE).svc.cluster.local
             # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
             # one worker per core of its machine.
             - name: MULTIRAFT_WORKERS
@@ -250,7 +260,11 @@ spec:
             - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
             - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
             - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
+            # For commands such as `multiraftctl import -`.
+            - {name: scratch, mountPath: /var/tmp}
       volumes:
+        - name: scratch
+          emptyDir: {}
         - name: shared
           secret: {secretName: multiraft-security, defaultMode: 0440}
         - name: keys
@@ -275,12 +289,12 @@ spec:
           requests: {storage: "20Gi"}
 ---
 # Creates the Secrets of the nodes unless they exist; the pods wait for them. The CA keys and the
-# admin's token go into the Secret multiraft-security-admin, which no pod mounts.
+# admin's token go into the Secret multiraft-security-admin, which no node mounts.
 apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a Job cannot be changed, so another pod gets another name.
-  name: multiraft-security-92abd99f
+  name: multiraft-security-f0810e0e
 spec:
   ttlSecondsAfterFinished: 30
   template:
@@ -292,6 +306,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
+        fsGroup: 10001
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
@@ -300,7 +315,7 @@ spec:
             - /usr/share/multiraft/container/create-secret
             - multiraft-security
             # The names in the certificate of the nodes. Add that of your load balancer.
-            - multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE).svc
+            - multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,multiraft-nodes,multiraft-nodes.$(NAMESPACE),multiraft-nodes.$(NAMESPACE).svc,multiraft-nodes.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE),*.multiraft-nodes.$(NAMESPACE).svc,*.multiraft-nodes.$(NAMESPACE).svc.cluster.local
           env:
             - name: NAMESPACE
               valueFrom:

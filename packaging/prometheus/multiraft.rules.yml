@@ -57,6 +57,17 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is unreachable'
           description: 'Start it again. If it will not come back: multiraftctl node remove ID'
+      # Service discovery drops a node that has no address, so only the other nodes miss it.
+      - alert: MultiraftNodeMissing
+        expr: >-
+          max without (instance, pod) (multiraft_health_problem{code="nodes_dead"}) == 1
+          unless on () (up{job="multiraft"} == 0)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A node is down, and Prometheus has no target for it'
+          description: 'multiraftctl health names it. Start it again, or if it will not come back: multiraftctl node remove ID'
       - alert: MultiraftGroupsWithoutLeader
         expr: >-
           multiraft_groups_without_leader > 0

@@ -35,9 +35,10 @@ def helm(*words: object, values: Json | None = None, status: int = 0,
 
 
 def objects_of(manifest: str) -> dict[str, Json]:
-    """By KIND/NAME."""
+    """By KIND/NAME, or by KIND/PREFIX if the API server chooses the name."""
     objects = filter(None, yaml.load_all(manifest, yaml.CSafeLoader))
-    return {f"{each['kind']}/{each['metadata']['name']}": each for each in objects}
+    return {each["kind"] + "/" + each["metadata"].get("name", each["metadata"].get("generateName")):
+            each for each in objects}
 
 
 def render(values: Json, *flags: str, chart: pathlib.Path = CHART) -> dict[str, Json]:

@@ -1,6 +1,7 @@
 """A real control plane of Kubernetes on loopback, whose storage is an etcd store of multiraft.
 
-There is no kubelet. Machines are Node objects, and a test does the kubelet's part where needed.
+There is no kubelet. Machines are Node objects, and a test does the kubelet's part where needed,
+or leaves that to kubelet.py.
 """
 
 import base64
@@ -37,6 +38,12 @@ def eventually(condition: Callable[[], Any], what: str) -> Any:
     return harness.eventually(condition, what, deadline_s=120, interval_s=0.15)
 
 
+def expand(text: str, variables: dict[str, str]) -> str:
+    """Replaces $(NAME) and $$, as a kubelet does in the variables and the words of a container."""
+    return re.sub(r"\$\$|\$\((\w+)\)",
+                  lambda match: variables.get(match[1], match[0]) if match[1] else "$", text)
+
+
 def environment_of(pod: Json, container: Json) -> dict[str, str]:
     """The variables that a kubelet would give to this container."""
     values: dict[str, str] = {}
@@ -52,7 +59,7 @@ def environment_of(pod: Json, container: Json) -> dict[str, str]:
             assert (field["resource"], field["divisor"]) == ("limits.memory", "1Mi")
             value = str(int(container["resources"]["limits"]["memory"].removesuffix("Gi")) * 1024)
         else:
-            value = re.sub(r"\$\((\w+)\)", lambda match: values[match[1]], variable["value"])
+            value = expand(variable["value"], values)
         values[variable["name"]] = value
     return values
 
@@ -60,7 +67,8 @@ def environment_of(pod: Json, container: Json) -> dict[str, str]:
 class ControlPlane:
     """An API server, a scheduler and a controller manager, which end with `stack`."""
 
-    def __init__(self, directory: pathlib.Path, store: Store, stack: contextlib.ExitStack) -> None:
+    def __init__(self, directory: pathlib.Path, store: Store, stack: contextlib.ExitStack,
+                 more_controllers: tuple[str, ...]) -> None:
         self.directory, self.stack = directory, stack
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.port, self.token = PORTS.take(), secrets.token_hex()
@@ -89,7 +97,8 @@ class ControlPlane:
         eventually(self.is_ready, "the API server is ready")
         client = (f"--kubeconfig={config}", "--leader-elect=false", "--secure-port=0",
                   "--kube-api-qps=500", "--kube-api-burst=500")
-        self.start("kube-controller-manager", *client, f"--controllers={CONTROLLERS}")
+        self.start("kube-controller-manager", *client,
+                   f"--controllers={','.join((CONTROLLERS, *more_controllers))}")
         self.start("kube-scheduler", *client)
 
     def write_config(self) -> pathlib.Path:
@@ -140,6 +149,39 @@ class ControlPlane:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
+    def add_storage_class(self) -> None:
+        self.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "local",
+                         "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+            "provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": True,
+            "volumeBindingMode": "WaitForFirstConsumer"})
+
+    def add_machine(self, name: str, zone: str | None) -> None:
+        labels = {"kubernetes.io/hostname": name} | ({ZONE: zone} if zone else {})
+        self.call("POST", "/api/v1/nodes", {
+            "metadata": {"name": name, "labels": labels},
+            "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "20"}}})
+
+    def add_volume(self, name: str, machine: str) -> None:
+        here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [machine]}
+        self.call("POST", "/api/v1/persistentvolumes", {
+            "metadata": {"name": name},
+            "spec": {"storageClassName": "local", "accessModes": ["ReadWriteOnce"],
+                     "capacity": {"storage": "20Gi"}, "local": {"path": "/disk"},
+                     "nodeAffinity": {"required": {
+                         "nodeSelectorTerms": [{"matchExpressions": [here]}]}}}})
+
+    def write_account(self, pod: Json, directory: pathlib.Path) -> dict[str, str]:
+        """Writes the files of the pod's service account, and returns the API server's variables."""
+        namespace, account = pod["metadata"]["namespace"], pod["spec"]["serviceAccountName"]
+        path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
+        token = self.call("POST", path, {"spec": {}})["status"]["token"]
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "token").write_text(token)
+        (directory / "namespace").write_text(namespace)
+        (directory / "ca.crt").write_text(self.certificate.read_text())
+        return {"KUBERNETES_SERVICE_HOST": HOST, "KUBERNETES_SERVICE_PORT": str(self.port)}
+
 
 class Namespace:
     """A new namespace with the strictest policy for pods."""
@@ -158,21 +200,12 @@ class Namespace:
     def pods(self, selector: str) -> list[Json]:
         return list(self.plane.call("GET", f"{self.path}/pods?labelSelector={selector}")["items"])
 
-    def write_account(self, pod: Json, directory: pathlib.Path) -> dict[str, str]:
-        """Writes the files of the pod's service account, and returns the API server's variables."""
-        path = f"{self.path}/serviceaccounts/{pod['spec']['serviceAccountName']}/token"
-        token = self.plane.call("POST", path, {"spec": {}})["status"]["token"]
-        directory.mkdir(parents=True, exist_ok=True)
-        (directory / "token").write_text(token)
-        (directory / "namespace").write_text(self.name)
-        (directory / "ca.crt").write_text(self.plane.certificate.read_text())
-        return {"KUBERNETES_SERVICE_HOST": HOST, "KUBERNETES_SERVICE_PORT": str(self.plane.port)}
-
 
 @contextlib.contextmanager
-def running() -> Iterator[ControlPlane]:
+def running(*more_controllers: str) -> Iterator[ControlPlane]:
     assert INSTALLED, MISSING
     with contextlib.ExitStack() as stack:
         cluster = Cluster(flags=STEADY, light=True)
         stack.callback(cluster.close)
-        yield ControlPlane(cluster.folder, Store.create(start_with_stores(cluster, 1)), stack)
+        yield ControlPlane(cluster.folder, Store.create(start_with_stores(cluster, 1)), stack,
+                           more_controllers)

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(not chart.INSTALLED, reason=chart.MISSING)
 
 RULES = "packaging/prometheus/multiraft.rules.yml"
 MONITORED = {"monitoring": {"enabled": True}}
-PLAIN = {"zones": {"clusterRole": False}, "security": {"jobTtlSeconds": 30}}
+PLAIN = {"zones": {"clusterRole": False}, "guards": False, "security": {"jobTtlSeconds": 30}}
 
 
 @pytest.fixture
@@ -66,9 +66,69 @@ def test_NoZones_DeletesTheMarkedBlocks_AndNeedsNoClusterRole():
     assert render(values, "--kube-version=1.30.0") == objects_of(plain)
 
 
-@pytest.mark.parametrize("version, needed", [("1.30.2-eks-1", True), ("1.35.0-gke.1", False)])
-def test_ClusterRole_IsOnlyCreatedForVersionsThatNeedIt(version, needed):
-    assert ("ClusterRole/multiraft-db" in render({}, f"--kube-version={version}")) == needed
+def test_ClusterRole_DoesNotDependOnTheVersionThatHelmAssumes():
+    assert "ClusterRole/multiraft-db" in render({}, "--kube-version=1.35.0")
+
+
+def variables_of_nodes(*flags, typed="{}"):
+    done = subprocess.run([chart.HELM, "template", "any", CHART, "--values=-", *flags], input=typed,
+                          env=chart.OFFLINE, capture_output=True, text=True)
+    if done.returncode != 0:
+        return done.stderr
+    (container,) = pod_of(objects_of(done.stdout)["StatefulSet/multiraft"])["containers"]
+    return {each["name"].removeprefix("MULTIRAFT_").lower(): each.get("value")
+            for each in container["env"]}
+
+
+def test_Settings_ArriveAsTheyWereTyped():
+    flags = (ROOT / "docs/reference/flags.md").read_text()
+    booleans = set(re.findall(r"^- `-(\w+)=(?:true|false)`", flags, re.M)) | {"merge"}
+    booleans &= set((CHART / "settings.txt").read_text().split())
+    typed = dict.fromkeys(booleans - {"bootstrap", "replace_lost_disk"}, "false") | {
+        "gossip": "off", "placement": "on", "restore_users": "no", "split_ops": "1000000"}
+    text = "settings:\n" + "".join(f"  {name}: {value}\n" for name, value in typed.items())
+    variables = variables_of_nodes("--set=settings.replace_disk=12345678901234567", typed=text)
+    assert (typed | {"replace_disk": "12345678901234567"}).items() <= variables.items()
+
+
+@pytest.mark.parametrize("typed", [
+    "settings: {replace_disk: 12345678901234567}", "settings: {log_level: off}",
+    "settings: {gossip: on}", "backup: {location: 's3://b', env: {A: 1.10}}",
+    "backup: {location: 's3://b', env: {A: no}}"])
+def test_ValueThatYamlHasChanged_IsRefused(typed):
+    assert "put it in quotes" in variables_of_nodes(typed=typed)
+
+
+def test_Names_AreTheSameInTheCertificatesAndInAllowedHosts():
+    objects = render({"clusterDomain": "corp",
+                      "settings": {"allowed_hosts": "a.example, b.example."},
+                      "security": {"hosts": ["c.example", "*.d.example", "::2"]}})
+    (job,) = (each for name, each in objects.items() if name.startswith("Job/"))
+    names = pod_of(job)["containers"][0]["command"][-1].split(",")
+    variables = {each["name"]: each.get("value", "").split(",")
+                 for each in pod_of(objects["StatefulSet/multiraft"])["containers"][0]["env"]}
+    assert {"multiraft", "*.multiraft-nodes.$(NAMESPACE).svc.corp", "b.example"} <= set(names)
+    assert variables["MULTIRAFT_TLS_NAMES"] == names
+    assert set(variables["MULTIRAFT_ALLOWED_HOSTS"]) == {
+        name.replace("*", f"multiraft-{ordinal}")
+        for name in set(names) - {"*.d.example", "::2"} for ordinal in range(3)}
+
+
+def test_Chart_CanBeAConditionalDependency(tmp_path):
+    shutil.copytree(CHART, tmp_path / "charts/multiraft")
+    (tmp_path / "Chart.yaml").write_text(
+        "{apiVersion: v2, name: shop, version: 1.0.0, "
+        "dependencies: [{name: multiraft, version: '*', condition: multiraft.enabled}]}")
+    values = {"enabled": True, "rollout": {"enabled": True}}
+    assert "ConfigMap/multiraft-rollout" in render({"multiraft": values}, chart=tmp_path)
+    assert not render({"multiraft": {"enabled": False}}, chart=tmp_path)
+
+
+def test_PlatformThatAssignsUsers_GetsNoFixedOne():
+    values = {"rollout": {"enabled": True}, "backup": {"location": "s3://b/p"}}
+    assert "10001" in helm("template", "any", CHART, values=values)
+    assert "10001" not in helm("template", "any", CHART, "--set=platformAssignsUser=true",
+                               values=values)
 
 
 def test_Pods_GetTheImage_AndTheirOwnPlacement():
@@ -89,7 +149,7 @@ def test_Pods_GetTheImage_AndTheirOwnPlacement():
         "StatefulSet": ("db", [toleration]), "Job": ("db", [toleration]),
         "Deployment": ("other", None)}
     assert pods["StatefulSet"]["priorityClassName"] == "high"
-    assert pods["Job"]["containers"][0]["command"][-1].endswith(".svc,db.example.com")
+    assert pods["Job"]["containers"][0]["command"][-1].endswith(".local,db.example.com")
 
 
 def test_Settings_AreTheFlagsOfTheServer():
@@ -104,6 +164,7 @@ def test_Agents_CanKeepTheirVersion_WhileTheNodesAreDowngraded():
     assert [pod_of(objects[name])["containers"][0]["image"]
             for name in ("StatefulSet/multiraft", "Deployment/multiraft-backup")] == [
         "multiraft:0.4.0", "multiraft:0.5.0"]
+    assert "ready" not in str(pod_of(objects["Deployment/multiraft-backup"]))
 
 
 def test_Job_IsNoHook_BecauseThePodsWaitForIt():
@@ -114,6 +175,7 @@ def test_Job_IsNoHook_BecauseThePodsWaitForIt():
 def test_Alerts_AreThoseOfTheFile_LimitedToTheNamespace():
     original = alerts_of(yaml.safe_load((ROOT / RULES).read_text())["groups"])
     rendered = rendered_alerts(MONITORED)
+    del original["MultiraftNodeMissing"]
     assert list(rendered) == list(original)
     for name, rule in rendered.items():
         # Without the limited selectors, the lists of labels and the functions, no name may remain.
@@ -123,6 +185,8 @@ def test_Alerts_AreThoseOfTheFile_LimitedToTheNamespace():
         assert names <= {"and", "or", "unless", "bool", "offset", "group_left"}, rule["expr"]
         assert rule["labels"].pop("namespace") == "db"
         rule["expr"] = re.sub(r'\{namespace="db"\}|namespace="db",', "", rule["expr"])
+        if name == "MultiraftNodeDown":  # test_node_alerts.py covers its expression.
+            rule["expr"] = original[name]["expr"]
         assert rule == original[name]
 
 
@@ -156,6 +220,7 @@ def test_NewAlert_IsPackagedWithTheChart_AndAnotherCanBeLeftOut(checkout):
     ("settings.workers=4", "set the value `workers`"),
     ("settings.state_dir=/data", "the chart chooses this flag"),
     ("settings.labels=zone=a", "remove the label `zone`"),
+    ("security.hosts={" + ",".join("abcdefghijklmnopqrs") + "}", "more than 18 names"),
     ("backup.location=/backups", "s3://BUCKET/PREFIX"),
     ("backup.s3.region=eu-west-1", "also set backup.location"),
     ("backup.keep=6m", "backup.keep is less than a day"),

@@ -16,7 +16,7 @@ import pytest
 from chart import MANUAL, VALUES_OF_MANUAL, pod_of, render
 from harness import BIN, PORTS, ROOT, eventually, launch
 from kubernetes import environment_of
-from s3_mock import MockS3
+from s3_mock import MockS3, error
 from s3_server import ACCESS_KEY, BUCKET, SECRET_KEY
 from test_containers import ENTER, PATH, pods  # noqa: F401
 from test_s3 import TOKEN
@@ -138,11 +138,20 @@ def test_Values_ReachTheNode_AndAFollowerWithKeys(pods, stack):  # noqa: F811
     ctl(pods, "put", "colour", "blue")
     ctl(pods, "user", "set", "backup", "backup")
     (pods.folder / "key").write_text("5a" * 32)
-    start_follower(stack, pods, pod_of(objects["Deployment/multiraft-backup"]), {
+    follower = pod_of(objects["Deployment/multiraft-backup"])
+    probe = follower["containers"][0]["readinessProbe"]["exec"]["command"]
+    ready_file = pods.folder / f"root{probe[-1]}"
+    s3.faults = [error(503, "SlowDown")] * 10_000
+    start_follower(stack, pods, follower, {
         "multiraft-security": files_in(pods.folder / "secret"),
         "multiraft-backup": {"token": ctl(pods, "token", "create", "backup").encode(),
                              "key": (pods.folder / "key").read_bytes()},
         "keys": {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}})
+    eventually(lambda: len(s3.requests) >= 3, "the follower retries")
+    assert not ready_file.exists()
+    with s3.lock:
+        s3.faults.clear()
+    eventually(ready_file.exists, "the follower is ready")
     assert_restores_a_write(pods, s3, location, pods.folder / "key")
 
 

@@ -31,17 +31,8 @@ class Site(kubernetes.Namespace):
 
     def add_machines(self, *names, with_zones=True):
         for name in names:
-            labels = {"kubernetes.io/hostname": name} | ({ZONE: name[0]} if with_zones else {})
-            self.plane.call("POST", "/api/v1/nodes", {
-                "metadata": {"name": name, "labels": labels},
-                "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "20"}}})
-            here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}
-            self.plane.call("POST", "/api/v1/persistentvolumes", {
-                "metadata": {"name": f"{self.name}-{name}"},
-                "spec": {"storageClassName": "local", "accessModes": ["ReadWriteOnce"],
-                         "capacity": {"storage": "20Gi"}, "local": {"path": "/disk"},
-                         "nodeAffinity": {"required": {
-                             "nodeSelectorTerms": [{"matchExpressions": [here]}]}}}})
+            self.plane.add_machine(name, name[0] if with_zones else None)
+            self.plane.add_volume(f"{self.name}-{name}", name)
 
     def helm(self, verb, *words, **options):
         return chart.helm(verb, "release", *words, f"--namespace={self.name}",
@@ -85,6 +76,21 @@ class Site(kubernetes.Namespace):
 
         eventually(counted, f"the budget allows {evictions} of {healthy} pods to be evicted")
 
+    def refusal(self, *words, stdin=""):
+        """Waits until the API server refuses this command of kubectl, and returns its message."""
+        command = [kubernetes.PROGRAMS / "kubectl", f"--namespace={self.name}", *words,
+                   "--dry-run=server"]
+
+        def refused():
+            done = subprocess.run(command, env=self.plane.environment, input=stdin, text=True,
+                                  capture_output=True)
+            return done.returncode != 0 and done.stderr
+
+        return eventually(refused, f"{words} is refused")
+
+    def replicas(self):
+        return self.plane.call("GET", self.set_path)["spec"]["replicas"]
+
     def wait_for_controller(self):
         def observed():
             found = self.plane.call("GET", self.set_path)
@@ -105,7 +111,7 @@ class Site(kubernetes.Namespace):
         """Runs the init container that finds the zone."""
         container = pod["spec"]["initContainers"][0]
         command = [self.on_host(pod, container, word) for word in container["command"]]
-        environment = environment_of(pod, container) | self.write_account(pod, command[-1])
+        environment = environment_of(pod, container) | self.plane.write_account(pod, command[-1])
         return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60)
 
     def zone_of_server(self, pod):
@@ -115,10 +121,16 @@ class Site(kubernetes.Namespace):
 
     @contextlib.contextmanager
     def rollout(self):
-        """Runs the script, and yields a function that waits for a text in its output."""
+        """Runs the script, and yields a function that waits for a text in its output. Each node
+        says that it can stop."""
         log = self.directory / "rollout.log"
         log.unlink(missing_ok=True)
-        variables = map("=".join, self.plane.environment.items())
+        kubectl = self.directory / "kubectl"
+        kubectl.write_text(
+            f'#!/bin/sh\n[ "$3" = exec ] || exec {kubernetes.PROGRAMS}/kubectl "$@"\n')
+        kubectl.chmod(0o755)
+        path = f"{self.directory}:{self.plane.environment['PATH']}"
+        variables = map("=".join, (self.plane.environment | {"PATH": path}).items())
         process = launch(["env", "-i", *variables, CONTAINER / "rollout", "-n", self.name], log)
         try:
             yield lambda text: eventually(lambda: text in log.read_text(), f"it prints {text!r}")
@@ -130,12 +142,8 @@ class Site(kubernetes.Namespace):
 
 @pytest.fixture(scope="module")
 def plane():
-    with kubernetes.running() as made:
-        made.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
-            "metadata": {"name": "local",
-                         "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
-            "provisioner": "kubernetes.io/no-provisioner",
-            "volumeBindingMode": "WaitForFirstConsumer"})
+    with kubernetes.running("garbagecollector") as made:
+        made.add_storage_class()
         chart.define_monitoring_kinds(made)
         yield made
 
@@ -307,7 +315,98 @@ def test_Upgrade_ThatWouldDropNodesOrChangeWhatIsFixed_ChangesNothing(site):
         assert said in site.helm("upgrade", CHART, f"--set={setting}", values=values, status=1)
     assert site.plane.call("GET", site.set_path)["metadata"]["generation"] == 1
     site.helm("upgrade", CHART, "--set=replicas=5,scaleDownFrom=6", values=values)
-    assert site.plane.call("GET", site.set_path)["spec"]["replicas"] == 5
+    assert site.replicas() == 5
+
+
+@needs_helm
+def test_Rollback_StopsNoNode_EvenWithAnOldConfirmation_AndKeepsTheBackup(site):
+    site.helm("install", CHART, values={"replicas": 4})
+    assert "node remove" in site.refusal("scale", "statefulset/multiraft", "--replicas=3")
+    site.helm("upgrade", CHART, values={"replicas": 3, "scaleDownFrom": 4})
+    site.helm("upgrade", CHART, values={"replicas": 6})
+    values = {name: VALUES_OF_MANUAL[name] for name in ("backup", "monitoring")}
+    site.helm("upgrade", CHART, values=values | {"replicas": 6})
+    for revision in (1, 2):
+        assert "the cluster has 6 nodes" in site.helm("rollback", revision, status=1)
+    site.helm("rollback", 3)
+    assert site.replicas() == 6
+    site.kubectl("get", "deployment/multiraft-backup", "serviceaccount/multiraft-backup",
+                 "prometheusrule/multiraft", "podmonitor/multiraft")
+    site.helm("upgrade", CHART, values=values | {"replicas": 6})
+    for job in ("rollback.prefix=a,rollback", "restore.users=add,restore", "verify"):
+        assert "kubectl create" in site.helm("upgrade", CHART, f"--set={job}.location=s3://b/p",
+                                             values=values | {"replicas": 6}, status=1)
+
+
+@needs_helm
+def test_Template_ThatWouldDropNodesOrChangeWhatIsFixed_IsRefusedByTheApiServer(site):
+    def manifest(**changes):
+        values = {"replicas": 6, "image": {"repository": "own/multiraft"}} | changes
+        return chart.helm("template", "any", CHART, f"--namespace={site.name}", values=values)
+
+    def refusal(**changes):
+        return site.refusal("apply", "--filename=-", stdin=manifest(**changes))
+
+    site.apply(manifest())
+    assert "set workers=2" in refusal(workers=4)
+    assert "image.repository has its default" in refusal(image={"repository": "multiraft"})
+    # All pods may stop, and the cluster then still has its size.
+    site.kubectl("scale", "statefulset/multiraft", "--replicas=0")
+    assert "set scaleDownGeneration=2" in refusal(replicas=3)
+    site.apply(manifest(replicas=5, scaleDownGeneration=2))
+    assert site.replicas() == 5
+    assert "set scaleDownGeneration=3" in refusal(replicas=4, scaleDownGeneration=2)
+
+
+@needs_helm
+def test_EnlargedVolumes_AreFollowedByTheTemplate_WhileThePodsKeepRunning(site):
+    site.add_machines("a1", "b1", "c1")
+    site.helm("install", CHART)
+    site.wait_for_zones(a=1, b=1, c=1)
+    before = site.pod_ids()
+    for ordinal in range(3):
+        site.plane.call("PATCH", f"{site.path}/persistentvolumeclaims/state-multiraft-{ordinal}",
+                        {"spec": {"resources": {"requests": {"storage": "40Gi"}}}})
+    command = "delete statefulset multiraft --cascade=orphan"
+    assert command in MANUAL
+    assert "Set storage.size=40Gi" in site.helm("upgrade", CHART, status=1)
+    assert command in site.helm("upgrade", CHART, "--set=storage.size=40Gi", status=1)
+    site.kubectl(*command.split())
+    assert "set workers=2" in site.helm("upgrade", CHART, "--set=storage.size=40Gi,workers=1",
+                                        status=1)
+    site.helm("upgrade", CHART, "--set=storage.size=40Gi")
+    site.wait_for_controller()
+    assert site.pod_ids() == before
+    (claim,) = site.plane.call("GET", site.set_path)["spec"]["volumeClaimTemplates"]
+    assert claim["spec"]["resources"]["requests"] == {"storage": "40Gi"}
+
+
+def test_Rollout_WaitsForTheBudgetOfADrain_AndReplacesTwoBrokenPods(site):
+    def report_all(*ready):
+        pods = site.wait_for_zones(a=1, b=1, c=1)
+        for pod, is_ready in zip(pods, ready, strict=True):
+            site.report(pod, is_ready)
+        return pods
+
+    site.add_machines("a1", "b1", "c1")
+    site.apply(MANIFEST)
+    pods = report_all(True, True, True)
+    site.wait_for_budget(healthy=3, evictions=1)
+    site.kubectl("rollout", "restart", "statefulset/multiraft")
+    # The script cannot see that the budget is used up, as when a drain has been a moment faster.
+    budget = f"/apis/policy/v1/namespaces/{site.name}/poddisruptionbudgets/multiraft"
+    site.plane.call("PATCH", budget, {"spec": {"maxUnavailable": 0}})
+    site.wait_for_budget(healthy=3, evictions=0)
+    with site.rollout() as wait_for_text:
+        wait_for_text("until the disruption budget allows the eviction of multiraft-2")
+        assert not any("deletionTimestamp" in pod["metadata"] for pod in site.members())
+        site.plane.call("PATCH", budget, {"spec": {"maxUnavailable": 1}})
+        wait_for_text("stopped multiraft-2")
+    site.delete(pods[2])
+    report_all(False, False, True)
+    site.wait_for_budget(healthy=1, evictions=0)
+    with site.rollout() as wait_for_text:
+        wait_for_text("stopped multiraft-0")
 
 
 @needs_helm

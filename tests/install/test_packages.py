@@ -65,6 +65,8 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
     alerts = (unpacked / tree / "share/multiraft/prometheus/multiraft.rules.yml").read_text()
     in_chart = unpacked / tree / "share/multiraft/chart/multiraft.rules.yml"
     assert not in_chart.is_symlink() and in_chart.read_text() == alerts
+    script = in_chart.with_name("rollout")
+    assert not script.is_symlink() and "--in-pod" in script.read_text()
     pages = set(re.findall(r"docs/[\w/-]+\.md", alerts))
     assert pages and all((unpacked / tree / "share/doc/multiraft" / p).exists() for p in pages)
 

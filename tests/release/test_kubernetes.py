@@ -22,7 +22,7 @@ def test_Job_CreatesTheSecretOnce_AndCannotReadIt(namespace, image, folder):
     run("install", "-d", "-m", "1777", scratch)
     job = image.command(
         [word.replace("$(NAMESPACE)", "db") for word in pod["spec"]["containers"][0]["command"]],
-        namespace.write_account(pod, account),
+        namespace.plane.write_account(pod, account),
         mounts={"/run/secrets/kubernetes.io/serviceaccount:ro": account, "/tmp": scratch},
         network="host")
     mounted = namespace.kubectl("get", "statefulset", "multiraft",

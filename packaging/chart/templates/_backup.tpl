@@ -1,15 +1,11 @@
-{{/* What the backup agents and the restore Job share. This takes the root, and the others `backup`. */}}
+{{/* What the backup agents and their Jobs share. This takes the root, and the others `backup`. */}}
 {{- define "multiraft.backupPodFields" }}
       {{- include "multiraft.optionalPodFields" (list . .Values.backup) }}
       serviceAccountName: multiraft-backup
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        seccompProfile: {type: RuntimeDefault}
+        {{- include "multiraft.podSecurity" . }}
 {{- end }}
 
 {{/* The options that open a location. */}}
@@ -34,7 +30,7 @@
             - {name: AWS_ENDPOINT_URL_STS, value: {{ quote . }}}
             {{- end }}
             {{- range $name, $value := .env }}
-            - {name: {{ quote $name }}, value: {{ include "multiraft.text" $value }}}
+            - {name: {{ quote $name }}, value: {{ include "multiraft.text" (list (print "backup.env." $name) $value) }}}
             {{- end }}
           {{- with .s3.keysSecret }}
           envFrom:

@@ -1,12 +1,19 @@
 {{- $backup := .Values.backup }}
 {{- if $backup.location }}
+{{- $tag := $backup.imageTag | default .Values.image.tag | default .Chart.AppVersion }}
+{{- $hasReadyFile := not (regexMatch `^v?0\.[0-5]\.` $tag) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: multiraft-backup
+  {{- include "multiraft.keep" . }}
 spec:
   # One agent is active. The other one stands by, and takes over if the first stops reporting.
   replicas: 2
+  # An old agent stops only after a new one has reached the cluster and the bucket, and has stayed.
+  minReadySeconds: 30
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft-backup}
   template:
@@ -24,7 +31,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: {{ $backup.imageTag | empty | ternary (include "multiraft.image" .) (printf "%s:%s" .Values.image.repository $backup.imageTag) | quote }}
+          image: {{ printf "%s:%s" .Values.image.repository $tag | quote }}
           command: [multiraftctl, backup, follow]
           args:
             - {{ quote $backup.location }}
@@ -34,9 +41,18 @@ spec:
             - --keep={{ . }}
             {{- end }}
             {{- include "multiraft.locationArgs" $backup }}
+            {{- if $hasReadyFile }}
+            - --ready-file=/var/tmp/ready
+            {{- end }}
             {{- range $backup.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          {{- if $hasReadyFile }}
+          readinessProbe:
+            exec: {command: [test, -e, /var/tmp/ready]}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          {{- end }}
           env:
             - {name: MULTIRAFTCTL_ENDPOINTS, value: "multiraft:9090"}
             - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/ca/ca.crt}
@@ -45,11 +61,12 @@ spec:
       volumes:
         {{- include "multiraft.backupVolumes" $backup }}
 {{- end }}
-{{- if or $backup.location (.Values.restore).location }}
 ---
-# It has no permissions in Kubernetes. A role for S3 can trust it.
+# It has no permissions in Kubernetes. A role for S3 can trust it. The Jobs use it too.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: multiraft-backup
-{{- end }}
+  {{- if $backup.location }}
+  {{- include "multiraft.keep" . }}
+  {{- end }}

@@ -14,6 +14,11 @@
   {{- fail "storage.size must be a whole number with a unit, such as 20Gi" }}
 {{- end }}
 
+{{- /* `multiraftctl security node` takes 32 names, and adds three for loopback. */}}
+{{- if gt (include "multiraft.certificateNames" . | splitList "," | len) 29 }}
+  {{- fail "security.hosts and settings.allowed_hosts have more than 18 names, which do not fit into a certificate; use a wildcard such as *.example.com in security.hosts" }}
+{{- end }}
+
 {{- $ownFlags := list "id" "raft" "api" "advertise_raft" "advertise_api" "join" "bootstrap" "replace_lost_disk" "state_dir" "security_dir" "tls_names" }}
 {{- /* A node only warns about an unknown variable. */}}
 {{- $knownFlags := .Files.Lines "settings.txt" }}
@@ -37,7 +42,7 @@
   {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
     {{- fail "backup.location must have the form s3://BUCKET/PREFIX, because the backup agents have no volume" }}
   {{- end }}
-  {{- if and (not .location) (not ($.Values.restore).location) (compact (values .s3)) }}
+  {{- if and (not .location) (not (or ($.Values.restore).location ($.Values.rollback).location ($.Values.verify).location)) (compact (values .s3)) }}
     {{- fail "backup.s3 is set, but there would be no backup; also set backup.location" }}
   {{- end }}
   {{- range $name, $value := pick . "every" "baseEvery" "keep" }}
@@ -72,22 +77,37 @@
   {{- end }}
 {{- end }}
 
-{{- with .Values.restore }}
+{{- range $name, $job := pick .Values "restore" "rollback" "verify" }}
   {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
-    {{- fail "restore.location must have the form s3://BUCKET/PREFIX, because the restore Job has no volume" }}
+    {{- fail (printf "%s.location must have the form s3://BUCKET/PREFIX, because the Job has no volume" $name) }}
   {{- end }}
-  {{- if and (not .location) (or .at .extraArgs) }}
-    {{- fail "restore.at or restore.extraArgs is set, but there would be no restore; also set restore.location" }}
-  {{- end }}
-  {{- if and .location (eq (trimSuffix "/" .location) (trimSuffix "/" ($.Values.backup.location | default ""))) }}
-    {{- fail "a restored cluster cannot continue the backup that it came from; give backup.location a new prefix" }}
+  {{- if and (not .location) (or .at .prefix .confirm .extraArgs) }}
+    {{- fail (printf "values of %s are set, but there would be no Job; also set %s.location" $name $name) }}
   {{- end }}
   {{- if and .at (not (regexMatch `^[0-9]{4}-?[0-9]{2}-?[0-9]{2}` .at)) }}
-    {{- fail "restore.at must be a time such as 2030-01-31T12:00:00Z, so that each pod of the Job chooses the same restore point" }}
+    {{- fail (printf "%s.at must be a time such as 2030-01-31T12:00:00Z, so that each run chooses the same restore point" $name) }}
+  {{- end }}
+  {{- /* The lookup finds nothing under `helm template`. */}}
+  {{- if and .location (lookup "v1" "ServiceAccount" $.Release.Namespace "") }}
+    {{- fail (printf "the Job of %s.location must not become part of the release, because `helm rollback` would run it again; give the output of `helm template --show-only templates/jobs.yaml` to `kubectl create`" $name) }}
+  {{- end }}
+{{- end }}
+{{- if gt (list (.Values.restore).location (.Values.rollback).location (.Values.verify).location | compact | len) 1 }}
+  {{- fail "run one Job at a time: set only one of restore.location, rollback.location and verify.location" }}
+{{- end }}
+{{- with .Values.rollback }}
+  {{- if and .location (not .prefix) (not (regexMatch `(^| )--(start|end)\b` (join " " .extraArgs))) }}
+    {{- fail "set rollback.prefix, or choose the keys with --start and --end in rollback.extraArgs" }}
+  {{- end }}
+{{- end }}
+{{- with .Values.restore }}
+  {{- $isPart := regexMatch `(^| )--(only|start|end)\b` (join " " .extraArgs) }}
+  {{- if and .location (not $isPart) (eq (trimSuffix "/" .location) (trimSuffix "/" ($.Values.backup.location | default ""))) }}
+    {{- fail "a restored cluster cannot continue the backup that it came from; give backup.location a new prefix" }}
   {{- end }}
   {{- range .extraArgs }}
-    {{- if regexMatch `^--(merge|again|other-cluster|replace|prefix|to-prefix)(=|$)` . }}
-      {{- fail (printf "restore.extraArgs: the Job can run again at any upgrade, so it only restores into a new cluster; remove %s" .) }}
+    {{- if regexMatch `^--(replace|prefix|to-prefix)(=|$)` . }}
+      {{- fail (printf "restore.extraArgs: %s makes it a rollback, which this Job could run twice; use the values of `rollback`" .) }}
     {{- end }}
   {{- end }}
   {{- if and .location (not .users) }}
@@ -97,28 +117,51 @@
 
 {{- /*
 An upgrade with `--set` but without its values file gets the defaults for all other values. These
-checks stop it before it changes anything. `helm template` and `helm rollback` do not run them.
+checks stop it before it changes anything. `helm template` and `helm rollback` do not run them, and
+are stopped by guards.yaml instead.
 */}}
-{{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace "multiraft").spec }}
-  {{- $running := int .replicas }}
-  {{- if and (lt (int $.Values.replicas) $running) (ne (int $.Values.scaleDownFrom) $running) }}
-    {{- fail (printf "the cluster has %d nodes, and replicas=%d would stop some that may have data. Set replicas=%d, or run `multiraftctl node remove` for the ids above %d and then set scaleDownFrom=%d" $running (int $.Values.replicas) $running (int $.Values.replicas) $running) }}
-  {{- end }}
-  {{- $image := (first .template.spec.containers).image }}
-  {{- if and (eq $.Values.image.repository "multiraft") (not (hasPrefix "multiraft:" $image)) }}
-    {{- fail (printf "the cluster runs the image %s, but image.repository has its default; add --values with your values file" $image) }}
-  {{- end }}
-  {{- range (first .template.spec.containers).env }}
-    {{- if and (eq .name "MULTIRAFT_WORKERS") (ne (int .value) (int $.Values.workers)) }}
-      {{- fail (printf "the number of workers is fixed once a volume has been initialized; set workers=%s" .value) }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace "multiraft" }}
+{{- /* While the volumes are being enlarged, the pods have no StatefulSet. */}}
+{{- with (($set.spec).template).spec | default (lookup "v1" "Pod" .Release.Namespace "multiraft-0").spec }}
+  {{- $variables := dict }}
+  {{- range .containers }}
+    {{- if eq .name "multiraft" }}
+      {{- range .env }}
+        {{- $_ := set $variables .name .value }}
+      {{- end }}
+      {{- if and (eq $.Values.image.repository "multiraft") (not (hasPrefix "multiraft:" .image)) }}
+        {{- fail (printf "the cluster runs the image %s, but image.repository has its default; add --values with your values file" .image) }}
+      {{- end }}
     {{- end }}
   {{- end }}
+  {{- $size := int $variables.CLUSTER_SIZE }}
+  {{- $isConfirmed := or (eq (int $.Values.scaleDownFrom) $size) (and $set (eq (int $.Values.scaleDownGeneration) (int $set.metadata.generation))) }}
+  {{- if and (lt (int $.Values.replicas) $size) (not $isConfirmed) }}
+    {{- fail (printf "the cluster has %d nodes, and replicas=%d would stop some that may have data. Set replicas=%d, or run `multiraftctl node remove` for the ids above %d and then set scaleDownFrom=%d" $size (int $.Values.replicas) $size (int $.Values.replicas) $size) }}
+  {{- end }}
+  {{- if and $variables.MULTIRAFT_WORKERS (ne (int $variables.MULTIRAFT_WORKERS) (int $.Values.workers)) }}
+    {{- fail (printf "the number of workers is fixed once a volume has been initialized; set workers=%s" $variables.MULTIRAFT_WORKERS) }}
+  {{- end }}
+{{- end }}
+{{- $orphan := printf "`kubectl --namespace %s delete statefulset multiraft --cascade=orphan`, which leaves the pods running" .Release.Namespace }}
+{{- with $set.spec }}
   {{- $claim := (first .volumeClaimTemplates).spec }}
   {{- $size := $claim.resources.requests.storage }}
   {{- $class := $claim.storageClassName | default "" }}
   {{- if or (ne (include "multiraft.bytes" $size) $storageBytes) (ne $class ($.Values.storage.className | default "")) }}
-    {{- fail (printf "Kubernetes cannot change the storage of a StatefulSet; set storage.size=%s and storage.className=%q. To grow the volumes, edit their PersistentVolumeClaims" $size $class) }}
+    {{- fail (printf "Kubernetes cannot change the storage of a StatefulSet; set storage.size=%s and storage.className=%q. To give new volumes the new storage, first run %s" $size $class $orphan) }}
   {{- end }}
+{{- end }}
+{{- /* One volume may be larger for a reason of its own, so the smallest one counts. */}}
+{{- $smallest := "" }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+  {{- $size := .spec.resources.requests.storage }}
+  {{- if and (hasPrefix "state-multiraft-" .metadata.name) (or (not $smallest) (lt (include "multiraft.bytes" $size | int64) (include "multiraft.bytes" $smallest | int64))) }}
+    {{- $smallest = $size }}
+  {{- end }}
+{{- end }}
+{{- if gt (include "multiraft.bytes" $smallest | int64) (int64 $storageBytes) }}
+  {{- fail (printf "the volumes have %s, but a new one would get only %s. Set storage.size=%s, and if the StatefulSet exists, first run %s" $smallest .Values.storage.size $smallest $orphan) }}
 {{- end }}
 {{- $dropped := list }}
 {{- if not .Values.backup.location }}
@@ -129,6 +172,6 @@ checks stop it before it changes anything. `helm template` and `helm rollback` d
 {{- end }}
 {{- range $dropped }}
   {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name }}
-    {{- fail (printf "this upgrade would delete the %s %s; add --values with your values file. If you no longer want it, first run `kubectl --namespace %s delete %s %s`" .kind .metadata.name $.Release.Namespace (lower .kind) .metadata.name) }}
+    {{- fail (printf "these values lack the %s %s; add --values with your values file. If you no longer want it, first run `kubectl --namespace %s delete %s %s`" .kind .metadata.name $.Release.Namespace (lower .kind) .metadata.name) }}
   {{- end }}
 {{- end }}

@@ -3,6 +3,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: multiraft
+  {{- include "multiraft.keep" . }}
   labels: {{ toJson (.Values.monitoring.labels | default dict) }}
 spec:
   selector:
@@ -42,6 +43,14 @@ a running cluster would hide that another one has no metrics.
         "summary" "The continuous backup has not started"
         "description" "Check the pods and the Secrets of the Deployment multiraft-backup")))) }}
 {{- end }}
+{{- /*
+Prometheus has no target for a pod without an address, but the chart knows which pods must exist.
+The labels stay the same when the target disappears, so that the alert does not begin again.
+*/}}
+{{- $isDown := `max by (job, instance, pod) (up{job="multiraft"}) == 0` }}
+{{- range include "multiraft.pods" . | splitList "," }}
+  {{- $isDown = printf `%s or absent(up{job="multiraft",instance=%q,pod=%q})` $isDown . . }}
+{{- end }}
 {{- $selector := `\b(multiraft_\w+|process_\w+|up)\b(?:\{([^}]*)\})?` }}
 {{- $limited := printf `${1}{namespace=%q,${2}}` .Release.Namespace }}
 {{- $disabled := .Values.monitoring.disabledAlerts | default list }}
@@ -50,7 +59,11 @@ a running cluster would hide that another one has no metrics.
   {{- $rules := list }}
   {{- range .rules }}
     {{- $unknown = without $unknown .alert }}
-    {{- if not (has .alert $disabled) }}
+    {{- if eq .alert "MultiraftNodeDown" }}
+      {{- $_ := set . "expr" $isDown }}
+    {{- end }}
+    {{- /* MultiraftNodeMissing would repeat that alert. */}}
+    {{- if not (has .alert (append $disabled "MultiraftNodeMissing")) }}
       {{- $_ := set . "expr" (regexReplaceAll $selector .expr $limited | replace ",}" "}") }}
       {{- $_ := set . "labels" (merge (dict "namespace" $.Release.Namespace) (.labels | default dict)) }}
       {{- $rules = append $rules . }}
@@ -65,6 +78,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: multiraft
+  {{- include "multiraft.keep" . }}
   labels: {{ toJson (.Values.monitoring.labels | default dict) }}
 spec:
   groups:

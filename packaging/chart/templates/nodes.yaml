@@ -2,6 +2,9 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: multiraft
+  {{- with include "multiraft.scaleDownGeneration" . }}
+  annotations: {multiraft/scale-down-generation: {{ quote . }}}
+  {{- end }}
 spec:
   replicas: {{ int .Values.replicas }} # Change CLUSTER_SIZE and the first maxSkew together with this.
   serviceName: multiraft-nodes
@@ -27,12 +30,8 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 20
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
+        {{- include "multiraft.podSecurity" . }}
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -160,14 +159,19 @@ spec:
               value: /etc/multiraft/security
             # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
             - name: MULTIRAFT_TLS_NAMES
-              value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local
+              value: {{ include "multiraft.certificateNames" . }}
             # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
             # one worker per core of its machine.
             - name: MULTIRAFT_WORKERS
               value: "{{ int .Values.workers }}"
             {{- range $name, $value := .Values.settings }}
             - name: MULTIRAFT_{{ upper $name }}
-              value: {{ include "multiraft.text" $value }}
+              {{- if and (eq $name "allowed_hosts") $value }}
+              value: {{ include "multiraft.allowedHosts" $ | quote }}
+              {{- /* checks.yaml explains an unknown flag. */}}
+              {{- else if has $name ($.Files.Lines "settings.txt") }}
+              value: {{ include "multiraft.setting" (list $name $value) }}
+              {{- end }}
             {{- end }}
           ports:
             - {name: raft, containerPort: 8080}
@@ -200,7 +204,11 @@ spec:
             - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
             - {name: shared, mountPath: /etc/multiraft/shared, readOnly: true}
             - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
+            # For commands such as `multiraftctl import -`.
+            - {name: scratch, mountPath: /var/tmp}
       volumes:
+        - name: scratch
+          emptyDir: {}
         - name: shared
           secret: {secretName: multiraft-security, defaultMode: 0440}
         - name: keys

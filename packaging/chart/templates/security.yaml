@@ -5,10 +5,7 @@
       restartPolicy: OnFailure
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        seccompProfile: {type: RuntimeDefault}
+        {{- include "multiraft.podSecurity" . }}
       containers:
         - name: create-secret
           image: {{ include "multiraft.image" . | quote }}
@@ -16,7 +13,7 @@
             - /usr/share/multiraft/container/create-secret
             - multiraft-security
             # The names in the certificate of the nodes. Add that of your load balancer.
-            - multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE).svc{{ range .Values.security.hosts }},{{ . }}{{ end }}
+            - {{ include "multiraft.certificateNames" . }}
           env:
             - name: NAMESPACE
               valueFrom:
@@ -40,7 +37,7 @@
 
 {{- /* As a post-install hook, the Job would never start with `--wait`, because the pods need it. */}}
 # Creates the Secrets of the nodes unless they exist; the pods wait for them. The CA keys and the
-# admin's token go into the Secret multiraft-security-admin, which no pod mounts.
+# admin's token go into the Secret multiraft-security-admin, which no node mounts.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -18,6 +18,12 @@ kind: Service
 metadata:
   name: multiraft
 spec:
+  {{- if .Values.zones.enabled }}
+  # BEGIN ZONES
+  # Prefers the nodes in the client's zone. Kubernetes before 1.34 lacks the name PreferSameZone.
+  trafficDistribution: PreferClose
+  # END ZONES
+  {{- end }}
   selector: {app.kubernetes.io/name: multiraft}
   ports:
     - {name: api, port: 9090, appProtocol: https}

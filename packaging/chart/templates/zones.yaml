@@ -1,6 +1,6 @@
-{{- $lacksLabel := semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version }}
-{{- if and .Values.zones.enabled .Values.zones.clusterRole $lacksLabel }}
-# This version of Kubernetes does not tell a pod its zone, so find-zone reads it from the Node.
+{{- /* `helm template` does not know the version of Kubernetes, so this does not depend on it. */}}
+{{- if and .Values.zones.enabled .Values.zones.clusterRole }}
+# Kubernetes before 1.35 does not tell a pod its zone, so find-zone reads it from the Node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,4 +1,4 @@
-"""The chart's restore Job, with real binaries. The test does the part of the kubelet."""
+"""What the chart's Jobs get and refuse. test_chart_life.py runs them all in a namespace."""
 
 import shutil
 import subprocess
@@ -7,6 +7,7 @@ import chart
 import pytest
 from chart import CHART, helm, pod_of, render
 from harness import BIN, eventually
+from kubernetes import expand
 from s3_mock import MockS3
 from s3_server import ACCESS_KEY, BUCKET, SECRET_KEY
 from test_backup_faults import one_node
@@ -27,7 +28,7 @@ def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
     values = {"restore": {"location": LOCATION, "users": "omit"},
               "backup": {"s3": {"roleArn": "arn:role"}}}
     objects = render(values)
-    ((name, job),) = jobs_in(objects).items()
+    (job,) = jobs_in(objects).values()
     pod = pod_of(job)
     assert f"ServiceAccount/{pod['serviceAccountName']}" in objects
     assert "Deployment/multiraft-backup" not in objects
@@ -37,9 +38,37 @@ def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
     assert "--no-users" in pod["containers"][0]["args"]
 
     values["restore"]["at"] = "2030-01-31T12:00:00Z"
-    ((other_name, job),) = jobs_in(render(values)).items()
-    assert other_name != name
+    (job,) = jobs_in(render(values)).values()
     assert "--at=2030-01-31T12:00:00Z" in pod_of(job)["containers"][0]["args"]
+
+
+def test_Restore_OfAPart_MayUseTheClustersOwnBackup():
+    assert jobs_in(render({"backup": {"location": LOCATION}, "restore": {
+        "location": LOCATION, "users": "omit", "extraArgs": ["--only=7", "--merge"]}}))
+
+
+def test_Rollback_IsADryRunByDefault_NeverRunsTwice_AndGetsItsPrefixAsTyped():
+    prefix = 'a$$b/$(TMPDIR)/"\u00e9\n'
+    job = render({"rollback": {"location": LOCATION, "prefix": prefix}})["Job/multiraft-rollback-"]
+    words = [expand(word, {"TMPDIR": "/var/tmp"}) for word in pod_of(job)["containers"][0]["args"]]
+    assert {"--dry-run", f"--prefix={prefix}"} <= set(words) and "--yes" not in words
+    assert (job["spec"]["backoffLimit"], pod_of(job)["restartPolicy"]) == (0, "Never")
+
+
+def test_VerifyAndRollout_HaveNoAdminToken():
+    values = {"verify": {"location": LOCATION}, "rollout": {"enabled": True}}
+    objects = render(values)
+    jobs = [each for name, each in objects.items()
+            if name.startswith(("Job/multiraft-verify", "Job/multiraft-rollout"))]
+    assert len(jobs) == 2 and "admin" not in str(jobs)
+
+
+def test_Rollout_GetsANewJobForEachChangeOfTheNodes():
+    def name(**values):
+        objects = render({"rollout": {"enabled": True}, **values})
+        return next(name for name in objects if name.startswith("Job/multiraft-rollout"))
+
+    assert name() == name() != name(memory="4Gi")
 
 
 @pytest.mark.parametrize("setting, said", [
@@ -48,7 +77,12 @@ def test_Job_IsOffByDefault_AndHasTheAgentsRole_ButNoCaKey():
     ("restore.at=2030-01-31", "also set restore.location"),
     ("restore.location=s3://b/p,restore.at=now", "the same restore point"),
     ("restore.location=s3://b/p/,backup.location=s3://b/p", "a new prefix"),
-    ("restore.location=s3://b/p,restore.extraArgs={--merge}", "remove --merge"),
+    ("restore.location=s3://b/p,restore.extraArgs={--replace}", "makes it a rollback"),
+    ("rollback.location=s3://b/p", "set rollback.prefix"),
+    ("rollback.location=s3://b/p,rollback.prefix=17", "want string"),
+    ("rollback.location=s3://b/p,rollback.prefix=a,rollback.at=10m ago", "the same restore point"),
+    ("rollback.prefix=a", "also set rollback.location"),
+    ("verify.location=s3://b/p,restore.location=s3://b/p", "one Job at a time"),
 ])
 def test_BadValue_IsRefused(setting, said):
     assert said in helm("template", "any", CHART, f"--set={setting}", status=1)
