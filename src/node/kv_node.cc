@@ -106,6 +106,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
                             [this](GroupId group) {
                               watch_feed_.on_weak(group);
                               stores_->on_weak(group);
+                              if (!serves_keys_) return;
+                              context_.lock_queues[node_.host().worker_of(group)]->on_weak(group);
                             }};
   MR_RETURN_IF_ERROR(connect_epochs(options, restored_at_s));
   const uint64_t buffer_bytes = options.host.buffer_bytes;

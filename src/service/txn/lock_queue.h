@@ -92,6 +92,9 @@ class LockQueue {
   bool has_reservations(GroupId group) const;
   /// False if the command would change a reserved key, and has not waited here.
   bool admits(GroupId group, std::string_view command) const;
+  /// The replica here has become weak, so it may not see a release for long. Refuses all that wait
+  /// in this range with host::only_here(), so that they are forwarded.
+  void on_weak(GroupId group);
   /// Refuses all that wait, and all that come later.
   void stop();
 

@@ -89,6 +89,15 @@ TEST_F(LockQueueTest, Waiters_AreChargedForTheirKeys_UntilTheirClientHasGone) {
   EXPECT_EQ(proposed_, 0U);
 }
 
+TEST_F(LockQueueTest, ReplicaThatBecomesWeak_RefusesItsWaiters_ButNotWhatItHasProposed) {
+  write(account_, step_for({"free"}));
+  write(account_, step_for({"stuck"}));
+  read_stuck(account_, 2);
+  executor_->run_and_wait([this] { queue_.on_weak(ranges_.id_of("a")); });
+  env_.run_until_idle();
+  EXPECT_EQ(ended_, (std::map<StatusCode, size_t>{{StatusCode::kUnavailable, 3}}));
+}
+
 TEST_F(LockQueueTest, LargeTransactions_LeaveLocksToRunningAndToSmallOnes) {
   for (int i = 0; i < 10; ++i) write(account_, step_for(thousand_keys(i)));
   EXPECT_EQ(proposed_, 3U);
