@@ -92,6 +92,16 @@ void NodeService::permit(const host::Patience& patience, GroupId group, const Re
   if (options.is_unverified) {
     return context_.host->read_within(patience, group, Consistency::kLocal, std::move(done));
   }
+  if (options.snapshot != 0) {
+    // A weak replica may well have the snapshot, but its rows are on a disk that may be stalled.
+    done = [done = std::move(done)](host::ReadPermit permit) mutable {
+      if (permit.status && permit.is_weak) {
+        permit.status = host::only_here(
+            {StatusCode::kUnavailable, "this node does not keep up with the snapshot's range"});
+      }
+      done(std::move(permit));
+    };
+  }
   if (options.consistency == Consistency::kLocal &&
       (options.staleness_ns_max || options.min_index)) {
     return permit_recent(patience, group, options, std::move(done));
