@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/memory_budget.h"
+#include "grpc/call.h"
 #include "state_dir/node_identity.h"
 #include "state_dir/repair.h"
 
@@ -78,7 +79,7 @@ void SimNode::post(Callback<void(service::Service&)> task) {
   host().executor(0).post([this, task = std::move(task)]() mutable { task(node_->service(0)); });
 }
 
-node::KvNodeOptions SimNode::kv_node_options() const {
+node::KvNodeOptions SimNode::kv_node_options() {
   node::KvNodeOptions options;
   options.id = settings_.id;
   options.sizer.limits.bytes_max = settings_.range_bytes_max;
@@ -88,6 +89,7 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   options.sizer.idle_interval_ns = 6 * settings_.election_ns;
   options.balance_interval_ns = 10 * settings_.election_ns;
   options.stores.on_service = [this](GroupId, grpc::Service* service) {
+    takes_store_calls_ = service && !service->hands_over() && !service->is_starting();
     if (service == nullptr && watch_.store_ends) watch_.store_ends(settings_.id);
   };
   if (settings_.compare_interval_ns != 0) {
@@ -214,7 +216,7 @@ Status SimNode::give_up_replicas() {
 }
 
 void SimNode::destroy() {
-  running_ = false;
+  running_ = takes_store_calls_ = false;
   if (node_ && watch_.store_ends) watch_.store_ends(settings_.id);
   if (front_door_) front_door_->crash();
   node_.reset();

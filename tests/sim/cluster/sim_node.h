@@ -125,6 +125,8 @@ class SimNode final : public node::NodeListener {
   /// Use it only on the executor of that worker.
   keyspace::Router& router(uint32_t worker) { return node_->router(worker); }
   etcd::Stores& stores() { return node_->stores(); }
+  /// False if a port would relay new connections of the store to another member.
+  bool takes_store_calls() const { return takes_store_calls_; }
   /// Delivers changes to clients that watch keys.
   service::WatchDispatcher& feed() { return node_->watch_feed(); }
 
@@ -133,7 +135,7 @@ class SimNode final : public node::NodeListener {
  private:
   Status compose(bool forces_new_cluster);
   void destroy();
-  node::KvNodeOptions kv_node_options() const;
+  node::KvNodeOptions kv_node_options();
   cluster::ControllerOptions controller_options() const;
   host::HostOptions host_options();
   void fail(Status status);
@@ -168,6 +170,7 @@ class SimNode final : public node::NodeListener {
   bool removed_ = false;
   bool left_ = false;
   bool rejoins_ = false;
+  bool takes_store_calls_ = false;
   std::string rollback_claimed_;
   Status failure_;
 };

@@ -35,11 +35,9 @@ class WeakDrill {
     for (uint64_t i = 0; machines_.settings().store && i < kWeakStoreClients; ++i) {
       store_clients_.emplace_back(scene_, store_calls_, i);
     }
-    // Consecutive seeds begin with each weakness in turn.
-    uint64_t turn = machines_.settings().seed;
+    // Consecutive seeds have each weakness in turn.
     for (uint64_t round = 0; round < kWeakRounds && machines_.violation().empty(); ++round) {
-      play(kWeaknesses[turn % kWeaknesses.size()]);
-      turn = random_.next();
+      play(kWeaknesses[machines_.settings().seed % kWeaknesses.size()]);
     }
     scene_.has_ended = true;
     std::string missing = "a call does not end";

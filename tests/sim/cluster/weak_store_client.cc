@@ -1,5 +1,6 @@
 #include "weak_store_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "client/policy.h"
@@ -35,7 +36,6 @@ void WeakStoreClient::put_and_get() {
   });
 }
 
-/// No client has the weak node alone, because the ports that would relay it are not simulated.
 void WeakStoreClient::call(std::string method, std::string request, Take take) {
   const Endpoints endpoints = scene_.random.chance(0.7) ? Endpoints::kAll : Endpoints::kHealthy;
   nodes_ = scene_.nodes_of(endpoints);
@@ -47,6 +47,7 @@ void WeakStoreClient::call(std::string method, std::string request, Take take) {
 }
 
 void WeakStoreClient::attempt(uint32_t failures) {
+  const uint64_t node = member_behind(nodes_[failures % nodes_.size()]);
   const auto on_end = [this, failures](grpc::Code code, const std::string& text) {
     attempt_.reset();
     if (code == grpc::Code::kUnavailable) return retry(failures, text);
@@ -55,8 +56,7 @@ void WeakStoreClient::attempt(uint32_t failures) {
     std::exchange(take_, nullptr)(response_);
   };
   attempt_ = calls_.open_at(
-      nodes_[failures % nodes_.size()], method_,
-      [this](const std::string& message) { response_ = message; }, on_end);
+      node, method_, [this](const std::string& message) { response_ = message; }, on_end);
   attempt_->write(request_);
   attempt_->half_close();
   calls_.later(kHedgeNs, [this, failures, silent = attempt_] {
@@ -64,6 +64,16 @@ void WeakStoreClient::attempt(uint32_t failures) {
     std::exchange(attempt_, nullptr)->cancel();
     retry(failures, "no response");
   });
+}
+
+/// Ports are not simulated, so this chooses the member to which the node's port would relay.
+uint64_t WeakStoreClient::member_behind(uint64_t node) const {
+  const auto takes_calls = [this](uint64_t id) {
+    return scene_.machines.node(id).takes_store_calls();
+  };
+  if (takes_calls(node) || !scene_.machines.node(node).serves()) return node;
+  const auto member = std::ranges::find_if(nodes_, takes_calls);
+  return member == nodes_.end() ? node : *member;
 }
 
 void WeakStoreClient::retry(uint32_t failures, const std::string& why) {

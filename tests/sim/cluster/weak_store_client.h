@@ -25,6 +25,7 @@ class WeakStoreClient {
   void put_and_get();
   void call(std::string method, std::string request, Take take);
   void attempt(uint32_t failures);
+  uint64_t member_behind(uint64_t node) const;
   void retry(uint32_t failures, const std::string& why);
 
   WeakScene& scene_;
