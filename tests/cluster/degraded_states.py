@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import contextlib
-import ctypes
 import functools
 import itertools
 import os
@@ -25,6 +24,7 @@ from harness import PORTS, ROOT, eventually
 from history import take_through_checkpoint, watch_from
 from preload import preload
 from scratch import small_disk
+from stalled_threads import CannotTrace, stalled_thread
 from stores import b64, etcd_host
 from test_health import SKEW_LIBRARY
 from test_stalled_disk import Disk
@@ -142,30 +142,11 @@ def require_root() -> None:
 @contextlib.contextmanager
 def stalled_worker(node: Any, worker: int = 0) -> Iterator[None]:
     """Stops a worker while it waits for events, so that it holds no lock. The first has group 0."""
-    seize, interrupt, resume, detach, any_thread = 0x4206, 0x4207, 7, 17, 0x40000000
-    waiting_calls = {"x86_64": {232, 281, 426, 441}, "aarch64": {22, 426, 441}}[os.uname().machine]
-    tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-    task = next(each for each in tasks if (each / "comm").read_text() == f"worker-{worker}\n")
-    thread = int(task.name)
-
-    def ptrace(request: int) -> int:
-        return int(ctypes.CDLL(None).ptrace(*map(ctypes.c_long, (request, thread, 0, 0))))
-
-    def is_stopped_while_idle() -> bool:
-        ptrace(interrupt)
-        os.waitpid(thread, any_thread)
-        if int((task / "syscall").read_text().split()[0]) in waiting_calls:
-            return True
-        ptrace(resume)
-        return False
-
-    if ptrace(seize) != 0:
-        pytest.skip("a child process cannot be traced")
     try:
-        eventually(is_stopped_while_idle, "the worker is stopped")
-        yield
-    finally:
-        ptrace(detach)
+        with stalled_thread(node, f"worker-{worker}"):
+            yield
+    except CannotTrace as reason:
+        pytest.skip(str(reason))
 
 
 # Each function starts the site and causes the problem that it is named after.

@@ -16,6 +16,9 @@ STEADY_S = 3
 HEALTHY_LIMIT_S = 180
 WRITABLE_LIMIT_S = 30
 CALL_LIMIT_S = 60
+# These are slow without any fault, and get this much beyond a lower limit. The ledger waits for a
+# new process and its checkpoint, and the shop's audit loses conflicts until it gets its turn.
+SLOW_CALLS_S = {("ledger", "copy"): 10, ("shop", "audit"): 5}
 # Twice the goal for distant nodes, because a fault also costs the follower its connection.
 RESTORE_POINT_LIMIT_S = 40
 
@@ -157,6 +160,7 @@ class Outages:
         self.now = now
         self.periods: list[tuple[float, float]] = []
         self.reservations_since = -math.inf  # Infinite while the cluster is below version 6.
+        self.call_limit_s: float = CALL_LIMIT_S  # It is lower while a node is weak.
 
     def begin_fault(self, reports: list[Json], zones: Sequence[str]) -> bool:
         """Returns whether health tolerates the fault. Otherwise an outage lasts until end()."""
@@ -177,12 +181,15 @@ class Outages:
         """Rejects a call that has failed, or that hangs, outside of all outages."""
         for call in calls:
             waited_s = min(call.ended, self.now()) - call.began
-            if waited_s <= CALL_LIMIT_S and (not call.error or self.may_starve(call)):
+            extra_s = SLOW_CALLS_S.get((call.application, call.name), 0)
+            limit_s = min(self.call_limit_s + extra_s, CALL_LIMIT_S)
+            if waited_s <= limit_s and (not call.error or self.may_starve(call)):
                 continue
             if not any(call.began <= last and first <= call.ended for first, last in self.periods):
                 raise Finding(
                     f"{call.application} sees an error although health tolerates the fault: "
-                    f"`{call.name}` after {waited_s:.1f} s: {call.error or 'no result'}")
+                    f"`{call.name}` after {waited_s:.1f} s: "
+                    f"{call.error or f'no result within {limit_s} s'}")
 
     def check_restore_point(self, newest: float) -> float:
         """Rejects a restore point that is too old. Returns its age since the last outage."""

@@ -14,6 +14,7 @@ import checks
 import invariants
 from applications import APPLICATIONS, Process
 from client_files import ClientFiles
+from clock import SLOWDOWN
 from deployment import PATIENCE_S, Finding, fetch
 from follower import Follower
 from harness import Node
@@ -201,6 +202,17 @@ class Rig:
         if not is_tolerated:
             checks.wait_steady(self.cluster, self.timer)
             self.outages.end()
+
+    @contextlib.contextmanager
+    def bounded_calls(self, limit_s: float) -> Iterator[None]:
+        """No call that overlaps the body may take longer than this."""
+        self.wait_for_applications()
+        self.check()
+        self.outages.call_limit_s = limit_s * SLOWDOWN
+        yield
+        self.wait_for_applications()
+        self.check()
+        self.outages.call_limit_s = checks.CALL_LIMIT_S
 
     def check_zone_loss(self, only_if_doubtful: bool = False) -> None:
         """The zones take turns, unless the voters show that the cluster depends on one."""

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 
 import checks
+import weak_nodes
 from deployment import Finding, fetch
 from harness import Node
 from rig import Rig
@@ -215,6 +216,8 @@ STEPS: dict[str, Step] = {
     **{f"{name}-zone": functools.partial(inject, fault, a_zone) for name, fault in FAULTS.items()},
     "lose-node": functools.partial(lose, a_node),
     "lose-zone": functools.partial(lose, a_zone),
+    "weak-nodes": weak_nodes.weaken_each,
+    "low-disk": functools.partial(weak_nodes.weaken_one, "low-disk"),
     "cut-link": cut_link,
     "partition-all": partition_all,
     "kill-all": kill_all,
@@ -225,4 +228,4 @@ STEPS: dict[str, Step] = {
     "back-up": back_up,
     "roll-back": roll_back,
 }
-SHORT_STEPS = ["silence-zone", "back-up", "roll-back"]
+SHORT_STEPS = ["silence-zone", "low-disk", "back-up", "roll-back"]

@@ -155,6 +155,17 @@ def test_Errors_CallThatHangs_IsRejected():
         Outages(lambda: CALL_LIMIT_S + 2).check([Call("cache", "write and follow", 1)])
 
 
+def test_SlowCall_IsRejectedOnlyUnderALowerLimit() -> None:
+    outages = Outages(lambda: 100)
+    slow = Call("bank", "transfer", 1, 6.2)
+    outages.check([slow])
+    outages.call_limit_s = 4.5
+    outages.check([Call("bank", "transfer", 1, 5), Call("ledger", "copy", 90)])
+    for call in slow, Call("bank", "audit", 95):
+        with pytest.raises(Finding, match="no result within 4.5 s"):
+            outages.check([call])
+
+
 def test_OldRestorePoint_IsExcusedOnlyByAnOutage() -> None:
     clock = FakeCluster()
     outages = Outages(lambda: clock.time)

@@ -9,6 +9,7 @@ import pathlib
 import random
 import signal
 import ssl
+import subprocess
 from collections.abc import Callable
 
 import scratch
@@ -26,6 +27,7 @@ REGISTRY, UNUSED_GROUP, STORE, EXPLICIT_GROUP = 0, 1, 7, 8
 STORE_PORT = 2379
 DEAD_AFTER_S = 15
 PROBE_TIMEOUT_S = 5
+DISK_MIB = 16384  # A tmpfs takes only the memory that its files need.
 
 
 def server_flags(data_mb: int) -> list[str]:
@@ -84,10 +86,18 @@ class ZonedCluster(Deployment):
         self.network.attach(number, zone)
         node: Node = self.cluster.add(number)
         node.bin = self.binaries
+        disk = self.directory / f"disk-{number}"
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "drill", disk],
+                       check=True)
+        node.state_dir = disk / "state"
         node.flags += [f"-labels=zone={zone}", f"-etcd={node.address}",
                        f"-security_dir={self.security_directory(node)}"]
         self.write_security_directory(node)
         return node
+
+    def resize_disk(self, node: Node, mib: int) -> None:
+        subprocess.run(["mount", "-o", f"remount,size={mib}m", node.state_dir.parent], check=True)
 
     def security_directory(self, node: Node) -> pathlib.Path:
         return self.directory / f"security-{node.id}"
@@ -106,6 +116,9 @@ class ZonedCluster(Deployment):
             known = list(self.cluster) if node.process else self.running
             node.join = ",".join(other.raft_address for other in known)
             node.start(flags)
+        self.await_start(nodes)
+
+    def await_start(self, nodes: list[Node]) -> None:
         for node in nodes:
             wait_until(node.is_listening, f"node {node.id} does not open its port")
         self.running = [node for node in self.cluster if node in self.running or node in nodes]
@@ -142,6 +155,8 @@ class ZonedCluster(Deployment):
         """After a failure, the logs are kept."""
         for node in self.cluster:
             node.kill()
+        for disk in self.directory.glob("disk-*"):
+            subprocess.run(["umount", "-l", disk])
         scratch.remove(self.directory, failed)
 
     def require_running(self) -> None:
