@@ -19,6 +19,7 @@ local prefix = string.format("%08x%08x%08x", random[0], random[1], random[2])
 local sent = 0
 
 return function(request)
+  if request:sub(1, 16) == "POST /v1/bundle " then return request end
   -- Reads, and the calls of etcd's API, take no key.
   if request:sub(1, 4) == "GET " or request:sub(1, 9) == "POST /v3/" then return request end
   sent = sent + 1

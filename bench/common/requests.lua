@@ -1,6 +1,7 @@
 -- wrk script: writes or reads random keys of a cluster.
 -- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|plain) OPERATION (put|get|fill|txn) KEYS
--- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
+-- VALUE_BYTES or, for `plain`, a path to GET. `bundle METHOD PATH VALUE_BYTES` sends full bundles of
+-- that request. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
 -- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN and the lines in BENCH_HEADERS are
 -- sent with every request.
@@ -58,6 +59,13 @@ function init(args)
   local system, operation = args[1], args[2]
   if system == "plain" then
     requests[1] = with_token(wrk.format("GET", operation))
+    return
+  end
+  if system == "bundle" then
+    local value = string.rep("v", tonumber(args[4]))
+    local one = string.format("%s %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s",
+      operation, args[3], #value, value)
+    requests[1] = with_token(wrk.format("POST", "/v1/bundle", {}, string.rep(one, 64)))
     return
   end
   keys = tonumber(args[3])

@@ -23,6 +23,7 @@ from report import Report, at_most, percentile
 P99_RATIO_MAX, P99_MS_ALWAYS_ALLOWED = 5, 50
 QUIET_PAUSE_S = 0.005
 CONNECTIONS = 256
+BUNDLE_CONNECTIONS = 400  # Their requests are more than a node of 512 MiB has places for.
 CALLS_PER_CONNECTION = 16
 KEYS = 10_000
 QUIET_GROUP, FLOODED_GROUP = 7, 8
@@ -113,14 +114,20 @@ def measure_users(cluster: Any, name: str, options: argparse.Namespace, report: 
         puts = [{"put": {"key": f"a/{n}", "value": "v"}} for n in range(first, first + 1000)]
         assert node.ask("POST", f"/v1/groups/{FLOODED_GROUP}/txn", {"then": puts}).status == 200
 
-    def flood(*arguments: object) -> Flood:
+    def flood(*arguments: object, connections: int = CONNECTIONS) -> Flood:
         return lambda seconds: load.wrk(
-            [node.api_port], seconds, CONNECTIONS, *arguments, token=flood_token)
+            [node.api_port], seconds, connections, *arguments, token=flood_token)
+
+    def bundles(method: str, value_bytes: int) -> Flood:
+        path = f"/v1/groups/{FLOODED_GROUP}/kv/a/0"
+        return flood("bundle", method, path, value_bytes, connections=BUNDLE_CONNECTIONS)
 
     floods = {
         "lists": flood("plain", f"/v1/groups/{FLOODED_GROUP}/kv?prefix=a/&limit={KEYS}"),
         "small writes": flood("v1", "txn", 200, load.VALUE_BYTES, FLOODED_GROUP),
         "large writes": flood("v1", "put", 16, 256 << 10, FLOODED_GROUP),
+        "bundles of reads": bundles("GET", 0),
+        "bundles of writes": bundles("PUT", load.VALUE_BYTES),
     }
     path = f"/v1/groups/{QUIET_GROUP}/kv/k"
     quiet = QuietClient(

@@ -2,12 +2,14 @@
 
 #include <utility>
 
+#include "admission/divided_limit.h"
+
 namespace multiraft::admission {
 namespace {
 
 /// The largest request needs almost the whole supply, so a tenant's limit cannot be lower than
 /// that.
-constexpr ShareRule kWithReserve{.reserve_divisor = 16};
+constexpr ShareRule kWithReserve{.reserve_divisor = DividedLimit::kReserveDivisor};
 constexpr size_t kIdleUsersKept = 64;
 
 std::shared_ptr<Share> make_background_share(Tenants& tenants) {

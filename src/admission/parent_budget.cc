@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "admission/divided_limit.h"
 #include "base/assert.h"
 
 namespace multiraft::admission {
@@ -15,9 +16,8 @@ void ParentBudget::start(uint64_t bytes_max, std::function<uint64_t()> add_up) {
 
 bool ParentBudget::has_room_for(const Tenant& tenant) {
   if (!is_started_.load(std::memory_order_acquire)) return true;
-  const uint64_t held = recent_bytes();
-  return held < bytes_max_ - bytes_max_ / kReserveDivisor ||
-         (held < bytes_max_ && tenant.usage().memory_bytes <= bytes_max_ / kModestDivisor);
+  return DividedLimit::with_reserve_within(bytes_max_)
+      .admits(recent_bytes() + 1, tenant.usage().memory_bytes);
 }
 
 Status ParentBudget::admit(const Tenant& tenant) {
@@ -27,10 +27,6 @@ Status ParentBudget::admit(const Tenant& tenant) {
   return {StatusCode::kOverloaded,
           "the work in progress uses all the memory of the node, so the request was not accepted: "
           "retry in a moment, send fewer large requests at once, or raise -memory_mb"};
-}
-
-bool ParentBudget::is_used_up() {
-  return is_started_.load(std::memory_order_acquire) && recent_bytes() >= bytes_max_;
 }
 
 uint64_t ParentBudget::recent_bytes() {

@@ -21,9 +21,6 @@ namespace multiraft::admission {
 class ParentBudget {
  public:
   static constexpr int64_t kIntervalNs = env::kMillisecond;
-  /// As in a Share, the last 1/16 is reserved for tenants that hold at most 1/64.
-  static constexpr uint64_t kReserveDivisor = 16;
-  static constexpr uint64_t kModestDivisor = 64;
 
   /// Protocols do not ask for such a write. It may renew or release a lock, and the limit on the
   /// number of requests already bounds what such writes hold.
@@ -39,8 +36,6 @@ class ParentBudget {
   Status admit(const Tenant& tenant);
   /// False if admit() would refuse the tenant.
   bool has_room_for(const Tenant& tenant);
-  /// True if admit() would refuse every tenant.
-  bool is_used_up();
   uint64_t refusals() const { return refusals_.load(std::memory_order_relaxed); }
 
  private:

@@ -56,7 +56,6 @@ TEST_F(ParentBudgetTest, BudgetsWithRoom_WhoseSumHasNone_RefuseNewRequestsUntilA
   EXPECT_EQ(admit(greedy_), StatusCode::kOk);
   queue_write(greedy_, 32 * kMiB);
   EXPECT_EQ(admit(modest_), StatusCode::kOverloaded);
-  EXPECT_TRUE(parent_.is_used_up());
   EXPECT_EQ(parent_.refusals(), 1U);
   EXPECT_EQ(modest_.tenant().usage().denials[static_cast<size_t>(Resource::kMemory)], 1U);
   held.reset();
@@ -95,7 +94,6 @@ TEST_F(ParentBudgetTest, LastSixteenth_IsLeftToModestTenants) {
   queue_write(greedy_, 29 * kMiB);
   EXPECT_EQ(admit(greedy_), StatusCode::kOverloaded);
   EXPECT_EQ(admit(modest_), StatusCode::kOk);
-  EXPECT_FALSE(parent_.is_used_up());
 }
 
 TEST_F(ParentBudgetTest, RequestsOfOneInterval_ShareOneSum) {

@@ -1,11 +1,10 @@
 #include "admission/share.h"
 
+#include <algorithm>
+
+#include "admission/divided_limit.h"
+
 namespace multiraft::admission {
-namespace {
-
-constexpr size_t kModestDivisor = 64;
-
-}  // namespace
 
 Share::Share(std::shared_ptr<Supply> supply, ShareRule rule, std::shared_ptr<Tenant> tenant,
              Resource resource)
@@ -30,8 +29,10 @@ bool Share::take(size_t amount) {
 
 bool Share::take_from_supply(size_t amount) {
   if (!supply_->take(amount)) return false;
-  const bool is_modest = used() <= supply_->total() / kModestDivisor;
-  if (is_modest || unreserved_ == supply_->total() || supply_->used() <= unreserved_) return true;
+  // Other threads can raise the supply's count above its total for a moment.
+  const size_t total = supply_->total();
+  if (DividedLimit{unreserved_, total}.admits(std::min(supply_->used(), total), used()))
+    return true;
   supply_->give_back(amount);
   return false;
 }

@@ -19,16 +19,17 @@ namespace multiraft::admission {
 
 enum class Resource : uint8_t {
   kMemory,
-  kConnections,  ///< File descriptors on the port of a store.
+  kConnections,  ///< Those of clients, and those to other nodes for their requests.
   kWorker,       ///< The time of a worker.
   kPool,         ///< The threads that may wait for the disk.
   kLockWaits,    ///< Places in the queue of a locked key.
   kLocks,        ///< Memory for the locks of transactions.
   kWrites,       ///< Places among the writes that wait for a group's log.
+  kRequests,     ///< Places among the requests in progress.
 };
 /// The label of each resource in metrics, in the order of the enumeration.
-inline constexpr std::array<std::string_view, 7> kResourceNames = {
-    "memory", "connections", "worker", "pool", "lock_waits", "locks", "writes"};
+inline constexpr std::array<std::string_view, 8> kResourceNames = {
+    "memory", "connections", "worker", "pool", "lock_waits", "locks", "writes", "requests"};
 
 /// The counters behind one label in metrics. Thread-safe.
 struct Usage {
@@ -42,6 +43,7 @@ struct Usage {
 class Tenant {
  public:
   static constexpr std::string_view kUserPrefix = "user:";
+  static constexpr size_t kNameBytesMax = 256;  ///< For a name that another node sends.
 
   Tenant(uint64_t id, std::string name, std::shared_ptr<Usage> usage)
       : id_(id), name_(std::move(name)), usage_(std::move(usage)) {}

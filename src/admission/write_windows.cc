@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "admission/divided_limit.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "base/small_limits.h"
@@ -88,7 +89,7 @@ const std::shared_ptr<WriteWindows::Window>& WriteWindows::window_of(Key key) {
 
 std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account,
                                                           const Write& write) {
-  const Key key{account.tenant().id(), write.group};
+  const Key key = key_of(account, write);
   const std::shared_ptr<Window>& window = window_of(key);
   if ((waiting_.contains(key) || !window->has_room()) && !lifetime_.ended()) return std::nullopt;
   if (window->used.load(std::memory_order_relaxed) == 0) window->fastest_ns.reset();
@@ -105,9 +106,8 @@ bool WriteWindows::is_full(const Account& account, GroupId group) const {
 bool WriteWindows::has_memory(Key key, size_t bytes) const {
   const auto queue = waiting_.find(key);
   const size_t own = bytes + (queue == waiting_.end() ? 0 : queue->second.bytes);
-  const size_t reserve = own <= bytes_max_ / 64 ? bytes_max_ / 16 : 0;
   return own <= limits::kPendingWriteBytesPerGroupMax &&
-         waiting_bytes() + bytes <= bytes_max_ + reserve;
+         DividedLimit::with_reserve_above(bytes_max_).admits(waiting_bytes() + bytes, own);
 }
 
 bool WriteWindows::is_flooded(Key key) const {
@@ -125,9 +125,10 @@ Status WriteWindows::check_backlog(const Account& account, std::optional<GroupId
   const uint64_t tenant = account.tenant().id();
   bool is_refused = group && is_flooded({tenant, *group});
   for (auto each = windows_.lower_bound({tenant, GroupId()});
-       !group && each != windows_.end() && each->first.first == tenant; ++each) {
-    if (!is_range_group(each->first.second) || each->second->used == 0) continue;
-    is_refused = is_flooded(each->first);
+       !group && each != windows_.end() && each->first.tenant == tenant; ++each) {
+    const Key& key = each->first;
+    if (!is_range_group(key.group) || key.is_control || each->second->used == 0) continue;
+    is_refused = is_flooded(key);
     if (!is_refused) break;
   }
   if (!is_refused) return Status::ok();
@@ -151,7 +152,7 @@ void WriteWindows::refuse(Waiting waiting, Status why) {
 }
 
 void WriteWindows::enqueue(Waiting waiting) {
-  const Key key{waiting.account.tenant().id(), waiting.write.group};
+  const Key key = key_of(waiting.account, waiting.write);
   if (!has_memory(key, waiting.bytes)) return refuse(std::move(waiting), too_many_bytes());
   if (waiting.account.is_due(clock_.now() + kWindowTickNs)) {
     return refuse(std::move(waiting), waited_too_long());
@@ -179,7 +180,7 @@ void WriteWindows::pace(const Account& account, const Write& write, Start start)
   const std::optional<int64_t> wait_ns = pacer_->reserve(paced_write(account, write), wait_ns_max);
   if (!wait_ns) return refuse(std::move(waiting), disk_is_too_slow());
   if (*wait_ns == 0) return enter(std::move(waiting));
-  if (!has_memory({account.tenant().id(), write.group}, waiting.bytes)) {
+  if (!has_memory(key_of(account, write), waiting.bytes)) {
     pacer_->cancel(paced_write(account, write));
     return refuse(std::move(waiting), too_many_bytes());
   }

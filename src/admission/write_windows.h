@@ -49,6 +49,9 @@ class WriteWindows {
     bool may_read = false;
     /// Its operations on an unknown number of keys, which are assumed to cost as much as the last.
     size_t spans = 0;
+    /// A command for snapshots, feeds or fences. These have a window of their own and are not
+    /// paced, so that a backup does not wait behind the writes of the same tenant.
+    bool is_control = false;
   };
   /// What an applied write has shown.
   struct Measured {
@@ -87,7 +90,7 @@ class WriteWindows {
   /// tenant to one group start in the order of their arrival, unless they are paced.
   template <class SomeStart>
   void run(const Account& account, const Write& write, SomeStart start) {
-    if (is_pacing()) return pace(account, write, std::move(start));
+    if (is_pacing() && !write.is_control) return pace(account, write, std::move(start));
     if (std::optional<Slot> slot = try_enter(account, write)) {
       return start(Status::ok(), std::move(*slot));
     }
@@ -109,7 +112,16 @@ class WriteWindows {
   size_t waiting_bytes() const { return waiting_bytes_.value(); }
 
  private:
-  using Key = std::pair<uint64_t, GroupId>;  ///< With the id of the tenant.
+  struct Key {
+    uint64_t tenant = 0;
+    GroupId group{};
+    bool is_control = false;
+
+    friend auto operator<=>(const Key&, const Key&) = default;
+  };
+  static Key key_of(const Account& account, const Write& write) {
+    return {account.tenant().id(), write.group, write.is_control};
+  }
   struct Window {
     Key key;
     std::atomic<Cost> used{0};

@@ -238,5 +238,13 @@ TEST_F(WriteWindowsTest, Stop_LeavesNoWriteWaiting) {
   EXPECT_EQ(refusals_, std::vector{StatusCode::kUnavailable});
 }
 
+TEST_F(WriteWindowsTest, ControlCommands_PassTheWritesOfTheirTenant_ButHaveAWindowToo) {
+  write(noisy_, "abcd");
+  write(noisy_, "xyz", {.group = GroupId(1), .cost = kHalf, .is_control = true});
+  EXPECT_EQ(started_, "abxy");
+  finish_oldest();
+  EXPECT_EQ(started_, "abxyc");
+}
+
 }  // namespace
 }  // namespace multiraft::admission

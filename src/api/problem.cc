@@ -261,8 +261,9 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   }
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
-  const bool is_internal =
-      error.reason == service::kNoLeader || error.reason == service::kWeakReplica;
+  const bool is_internal = error.reason == service::kNoLeader ||
+                           error.reason == service::kWeakReplica ||
+                           error.reason == service::kStuckLock;
   if (!error.reason.empty() && !is_internal) problem.code = error.reason;
   if (error.reason == "idempotency_key_expired") {
     problem.title = "The group no longer remembers the idempotency key";

@@ -13,6 +13,7 @@ bool is_known_tag(uint16_t tag) {
     case CallTag::kShortHistoryBytes:
     case CallTag::kSilences:
     case CallTag::kFenceToken:
+    case CallTag::kWatchTenant:
       return true;
   }
   return false;

@@ -13,6 +13,7 @@
 #include "base/coverage.h"
 #include "host/request_gate.h"
 #include "host/worker/worker.h"
+#include "nodes/node_table.h"
 #include "raft/entry_checksum.h"
 
 namespace multiraft::host {
@@ -121,7 +122,11 @@ class NodeHostImpl final : public NodeHost {
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
   void ask(NodeId node, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) override {
-    ask_within({}, node, kind, std::move(payload), timeout_ns, reply_on, std::move(done));
+    ask_within({}, node, kind, std::move(payload), time_limit_ns(timeout_ns, 2), reply_on,
+               std::move(done));
+  }
+  int64_t time_limit_ns(int64_t nearby_ns, int round_trips) const override {
+    return node_.transport->nodes().contacts().time_limit_ns(nearby_ns, round_trips);
   }
   void ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
                   int64_t timeout_ns, env::Executor& reply_on,

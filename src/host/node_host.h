@@ -162,11 +162,14 @@ class NodeHost {
   virtual void stats(env::Executor& reply_on, Callback<void(HostStats)> done) = 0;
 
   // -- Requests to other nodes.
+  /// See nodes::ContactTable::time_limit_ns(). Any thread.
+  virtual int64_t time_limit_ns(int64_t nearby_ns, int /*round_trips*/) const { return nearby_ns; }
   /// kUnavailable: certainly not delivered. kUnknownOutcome: no answer in time. A request of kind
-  /// kKeys uses the connection of the worker whose executor is `reply_on`.
+  /// kKeys uses the connection of the worker whose executor is `reply_on`. `timeout_ns` is for
+  /// nearby nodes, and grows by two round trips.
   virtual void ask(NodeId node, wire::RequestKind kind, CallPayload payload, int64_t timeout_ns,
                    env::Executor& reply_on, Callback<void(Result<CallPayload>)> done) = 0;
-  /// The same, and tells the node how long the request may wait there.
+  /// The same with an exact timeout, and tells the node how long the request may wait there.
   virtual void ask_within(PeerPatience, NodeId node, wire::RequestKind kind, CallPayload payload,
                           int64_t timeout_ns, env::Executor& reply_on,
                           Callback<void(Result<CallPayload>)> done) {

@@ -6,10 +6,12 @@
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/memory_budget.h"
 
 namespace multiraft::http {
@@ -17,11 +19,16 @@ namespace multiraft::http {
 /// Grows with the data that arrives, not with the announced size: sending costs the client.
 class BodyBuffer {
  public:
-  explicit BodyBuffer(MemoryBudget& budget) : budget_(budget) {}
+  explicit BodyBuffer(MemoryBudget& budget) : common_(budget) {}
   ~BodyBuffer() { clear(); }
   BodyBuffer(const BodyBuffer&) = delete;
   BodyBuffer& operator=(const BodyBuffer&) = delete;
 
+  /// Charges this part of the budget until clear(); null: the whole. The buffer must be empty.
+  void charge_to(std::shared_ptr<MemoryBudget> share) {
+    MR_ASSERT(capacity_ == 0);
+    share_ = std::move(share);
+  }
   size_t size() const { return size_; }
   std::string_view view() const { return {data_, size_}; }
 
@@ -41,7 +48,8 @@ class BodyBuffer {
   void commit(size_t bytes) { size_ += bytes; }
   void clear() {
     std::free(data_);
-    budget_.give_back(capacity_);
+    budget().give_back(capacity_);
+    share_.reset();
     data_ = nullptr;
     size_ = capacity_ = 0;
   }
@@ -49,15 +57,16 @@ class BodyBuffer {
  private:
   static constexpr size_t kFirstBytes = 16 * 1024;
 
+  MemoryBudget& budget() const { return share_ ? *share_ : common_; }
   bool ensure(size_t needed, size_t wanted) {
     if (needed <= capacity_) return true;
     const size_t doubled = std::max(kFirstBytes, 2 * capacity_);
     const size_t capacity = std::max(needed, std::min(doubled, std::max(wanted, kFirstBytes)));
-    if (!budget_.take(capacity - capacity_)) return false;
+    if (!budget().take(capacity - capacity_)) return false;
     // For large bodies realloc() moves pages without copying bytes.
     auto* data = static_cast<char*>(std::realloc(data_, capacity));
     if (data == nullptr) {
-      budget_.give_back(capacity - capacity_);
+      budget().give_back(capacity - capacity_);
       return false;
     }
     data_ = data;
@@ -65,7 +74,8 @@ class BodyBuffer {
     return true;
   }
 
-  MemoryBudget& budget_;
+  MemoryBudget& common_;
+  std::shared_ptr<MemoryBudget> share_;
   char* data_ = nullptr;
   size_t size_ = 0;
   size_t capacity_ = 0;

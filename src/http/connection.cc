@@ -70,8 +70,6 @@ Connection::Connection(ConnectionSet& set, std::unique_ptr<env::Stream> stream, 
 
 Connection::~Connection() { MR_ASSERT(state_ == State::kDead); }
 
-bool Connection::is_server_overloaded() const { return set_.is_overloaded(); }
-
 const std::shared_ptr<MemoryBudget>& Connection::budget() const { return set_.shared_budget(); }
 
 void Connection::start() { read_more(); }
@@ -236,6 +234,14 @@ bool Connection::step_head() {
     if (!set_.handler().is_probe(request_.head)) return refuse_connection(/*has_new_head=*/true);
     MR_COVERAGE("probe answered beyond the limit of connections");
     request_.head.keep_alive = false;
+  } else if (sender_place_ == nullptr) {
+    auto place_taken = set_.handler().place_for_connection(request_.head, peer_);
+    if (!place_taken) {
+      set_.stats().connections_refused.add();
+      return refuse(ProtocolError::kTooManyConnections, place_taken.status().message(),
+                    /*has_new_head=*/true);
+    }
+    sender_place_ = std::move(*place_taken);
   }
   request_.body_bytes_max = set_.handler().body_bytes_max(request_.head);
   if (request_.head.chunked) return begin_chunks();
@@ -279,6 +285,13 @@ bool Connection::refuse_unread_body() {
                 "the request would be refused whatever its body, so the body was not read");
 }
 
+bool Connection::charge_body() {
+  auto share = set_.handler().share_for_body(request_.head, peer_);
+  if (!share) return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
+  request_.body.charge_to(std::move(*share));
+  return true;
+}
+
 bool Connection::begin_body() {
   state_ = State::kBody;
   request_.body_bytes = 0;
@@ -294,9 +307,7 @@ bool Connection::begin_body() {
     return true;
   }
   if (!wants_body()) return refuse_unread_body();
-  if (announced >= kChargedBytesMin && !set_.handler().has_memory_for_body(request_.head)) {
-    return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
-  }
+  if (!charge_body()) return false;
   if (arrived == 0) send_continue();
   if (!request_.body.append(in_.view().substr(request_.head_bytes))) {
     return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
@@ -318,9 +329,7 @@ bool Connection::begin_chunks() {
   request_.body_is_inline = false;
   request_.chunks = ChunkDecoder();
   if (!wants_body()) return refuse_unread_body();
-  if (!set_.handler().has_memory_for_body(request_.head)) {
-    return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
-  }
+  if (!charge_body()) return false;
   if (in_.size() == request_.head_bytes) send_continue();
   // The head must stay in the buffer until the request is handled, so the body uses the space after
   // it. If the buffer moves, the views are restored by parsing the head again.

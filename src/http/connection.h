@@ -104,7 +104,6 @@ class Connection {
   std::string local_address() const { return stream_->local_address(); }
   std::string remote_address() const { return stream_->remote_address(); }
   const env::Peer& peer() const { return peer_; }
-  bool is_server_overloaded() const;
   /// Until the next exchange is finished.
   void die_at_end_of_input();
   const std::shared_ptr<MemoryBudget>& budget() const;
@@ -161,6 +160,8 @@ class Connection {
   bool refuse_large_head(bool target);
   /// False if the request will be refused whatever its body is.
   bool wants_body();
+  /// Charges the body to its sender. False if the request was refused instead.
+  bool charge_body();
   bool begin_body();
   bool step_body();
   bool begin_chunks();
@@ -201,6 +202,7 @@ class Connection {
   const env::Peer& peer_;
   const bool is_admitted_;  ///< See env::Network::admits().
   const ConnectionSlot slot_;
+  std::shared_ptr<const void> sender_place_;  ///< See Handler::place_for_connection().
   const bool probes_only_;  ///< Above the limit for connections: only probes are answered.
   State state_ = State::kHead;
 

@@ -35,8 +35,18 @@ class Handler {
   /// The same for who has sent it. Also asked if the client does not wait for the answer before it
   /// sends a large body, so that strangers cannot use up the memory for bodies.
   virtual bool admits_sender(const RequestHead&, const env::Peer&) { return true; }
-  /// False if a large body must be refused with kOverloaded before it is read.
-  virtual bool has_memory_for_body(const RequestHead&) { return true; }
+  /// The sender's share of the budget, to which the body is charged while it arrives. Null: the
+  /// sender has none. After an error the request is refused with kOverloaded, and is not read.
+  virtual Result<std::shared_ptr<MemoryBudget>> share_for_body(const RequestHead&,
+                                                               const env::Peer&) {
+    return std::shared_ptr<MemoryBudget>();
+  }
+  /// A place among the connections of the sender, which the connection keeps until it closes. Null:
+  /// the request names no sender, so the next one is asked about. An error refuses the connection.
+  virtual Result<std::shared_ptr<const void>> place_for_connection(const RequestHead&,
+                                                                   const env::Peer&) {
+    return std::shared_ptr<const void>();
+  }
   /// Must call exchange->finish(), now or later. `head` and `body` are valid during the call. Of
   /// one connection, only safe requests run at the same time; any other runs alone (RFC 9112
   /// 9.3.2). The requests of a bundle (bundle.h) arrive here too, and all run at the same time.
@@ -68,8 +78,7 @@ struct Limits {
   /// Additional connections on which only probes and metrics are answered, so that many clients do
   /// not make the node look dead. Further ones are closed at once.
   size_t probe_connections_max = 256;
-  int64_t probe_head_timeout_ns = 2 * env::kSecond;  ///< For a request on such a connection.
-  size_t pending_per_worker_max = limits::kPendingRequestsPerWorkerMax;
+  int64_t probe_head_timeout_ns = 2 * env::kSecond;       ///< For a request on such a connection.
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;  ///< For large bodies and values.
   /// Limit for the backlog: the unsent answers that are not counted above, which are small ones and
   /// lists, and read buffers that have grown. Thousands of connections may each have some. Beyond
@@ -131,10 +140,6 @@ class ConnectionSet {
   ExchangePool& exchanges() { return *exchanges_; }
   MemoryBudget& budget() { return *budget_; }
   const std::shared_ptr<MemoryBudget>& shared_budget() { return budget_; }
-  bool is_overloaded() const {
-    return exchanges_->outstanding() > config_.limits.pending_per_worker_max ||
-           budget_->exhausted();
-  }
   bool draining() const { return draining_; }
   bool stopping() const { return stopping_; }
   env::MonotonicTime now() { return now_ = clock_.now(); }

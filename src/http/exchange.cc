@@ -51,11 +51,6 @@ const env::Peer& Exchange::peer() const {
   return connection_->peer();
 }
 
-bool Exchange::is_server_overloaded() const {
-  MR_ASSERT(connection_ != nullptr);
-  return connection_->is_server_overloaded();
-}
-
 const std::shared_ptr<MemoryBudget>& Exchange::budget() const {
   MR_ASSERT(connection_ != nullptr);
   return share_ ? share_ : connection_->budget();

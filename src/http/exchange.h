@@ -76,8 +76,6 @@ class Exchange {
   std::string remote_address() const;
   /// What TLS has proved about the client. Not when abandoned.
   const env::Peer& peer() const;
-  /// True if too many requests or bytes are waiting on this worker. Not when abandoned.
-  bool is_server_overloaded() const;
   /// Counts memory that the request uses elsewhere until it is answered, such as a command that
   /// waits for its group. Calls add up. False if too much is in use already; then the request
   /// must be refused. Not when abandoned.

@@ -159,7 +159,7 @@ void prefer_stored_response(RangeCaller& ranges, const Caller& caller, const Ran
                 if (!is_missing) MR_COVERAGE("refused write gets its stored response");
                 race->end(is_missing ? race->refusal : stored);
               });
-  ranges.later(kLookupNs, [weak = std::weak_ptr(race)] {
+  ranges.later(ranges.peers.time_limit_ns(kLookupNs, 3), [weak = std::weak_ptr(race)] {
     if (const auto late = weak.lock()) late->give_up();
   });
 }

@@ -21,9 +21,14 @@ std::string HostPeers::host_of(NodeId node) const {
   return text.substr(0, text.rfind(':'));
 }
 
+int64_t HostPeers::time_limit_ns(int64_t nearby_ns, int round_trips) const {
+  return host_.time_limit_ns(nearby_ns, round_trips);
+}
+
 void HostPeers::ask(NodeId node, CallPayload request, int64_t timeout_ns,
                     Callback<void(Result<CallPayload>)> done) {
-  ask_within({}, node, std::move(request), timeout_ns, std::move(done));
+  host_.ask(node, wire::RequestKind::kKeys, std::move(request), timeout_ns, host_.executor(worker_),
+            std::move(done));
 }
 
 void HostPeers::ask_within(host::PeerPatience patience, NodeId node, CallPayload request,

@@ -28,12 +28,15 @@ class Peers {
   virtual bool is_silent(NodeId node) const = 0;
   /// The host at which this node reaches the other's Raft port, as in a URL; empty if unknown.
   virtual std::string host_of(NodeId node) const = 0;
+  /// See nodes::ContactTable::time_limit_ns().
+  virtual int64_t time_limit_ns(int64_t nearby_ns, int /*round_trips*/) const { return nearby_ns; }
   /// Sends a request on the connection between the nodes, behind Raft's urgent messages. `done`
   /// comes once, after this returns. kUnavailable, kOverloaded, kTooLarge: nothing was delivered.
-  /// kUnknownOutcome: the connection broke, or no answer came in time.
+  /// kUnknownOutcome: the connection broke, or no answer came in time. `timeout_ns` is for nearby
+  /// nodes, and grows with the distance.
   virtual void ask(NodeId node, CallPayload request, int64_t timeout_ns,
                    Callback<void(Result<CallPayload>)> done) = 0;
-  /// The same, and tells the node how long the request may wait there.
+  /// The same with an exact timeout, and tells the node how long the request may wait there.
   virtual void ask_within(host::PeerPatience, NodeId node, CallPayload request, int64_t timeout_ns,
                           Callback<void(Result<CallPayload>)> done) {
     ask(node, std::move(request), timeout_ns, std::move(done));

@@ -106,6 +106,8 @@ struct RangeCaller::Call {
   service::KeyRange range{};
   MemberChoice members{};
   NodeId asked{};
+  admission::Quota::Places place{};  ///< In the Load of that node, like `bytes`.
+  admission::Quota::Places bytes{};
   RangeReply failure{};  ///< The last one; it is the answer if no attempt follows.
 };
 
@@ -169,8 +171,10 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
   const bool is_split = call->request.kind == Kind::kSplit;
   if (error.code == StatusCode::kWrongNode && !call->caller.forwarded) {
     // Only the leader splits, so a split may be sent away although the range is here.
-    if (!is_split && error.reason != service::kAtLeader)
-      routes_.add(call->range.id, error.members, clock.now());
+    if (!is_split && error.reason != service::kAtLeader) {
+      const int64_t life_ns = peers.time_limit_ns(RouteCache::kLifeNs, RouteCache::kLifeRoundTrips);
+      routes_.add(call->range.id, error.members, clock.now() + life_ns);
+    }
     return forward(std::move(call), error.members);
   }
   // The registry names a new range a moment before its replica here exists.
@@ -216,8 +220,7 @@ void RangeCaller::ask_next(CallPtr call) {
   if (const auto due = call->caller.account.due(); due && *due <= clock.now()) {
     return fail(std::move(call), timed_out_error());
   }
-  const Load& load = loads_[member->node];
-  if (load.requests >= options.requests_per_node_max || load.bytes >= options.bytes_per_node_max) {
+  if (!take_places(*call, member->node)) {
     return fail(std::move(call), {StatusCode::kOverloaded,
                                   "too many requests are waiting for node " +
                                       to_string(member->node) + ": try again after a moment"});
@@ -225,11 +228,23 @@ void RangeCaller::ask_next(CallPtr call) {
   send(std::move(call), member->node);
 }
 
+RangeCaller::Load::Load(const RouterOptions& limits)
+    : requests(limits.requests_per_node_max, admission::Resource::kRequests),
+      bytes(limits.bytes_per_node_max, admission::Resource::kRequests),
+      pins(limits.requests_per_node_max, admission::Resource::kRequests) {}
+
+bool RangeCaller::take_places(Call& call, NodeId member) {
+  Load& load = loads_.try_emplace(member, options).first->second;
+  const admission::Account& account = call.caller.account;
+  const bool is_pin = call.request.kind == Kind::kPin;
+  call.place = (is_pin ? load.pins : load.requests).take(account);
+  if (!call.place) return false;
+  call.bytes = load.bytes.take(account, is_pin ? 0 : call.request.command.size());
+  return static_cast<bool>(call.bytes);
+}
+
 void RangeCaller::send(CallPtr call, NodeId member) {
   MR_ASSERT_MSG(!call->in_doubt || is_idempotent(call->request), "a write could be applied twice");
-  Load& load = loads_[member];
-  ++load.requests;
-  load.bytes += call->request.command.size();
   call->asked = member;
   const uint64_t id = next_id_++;
   Call& sent = *waiting_.emplace_hint(waiting_.end(), id, std::move(call))->second;
@@ -260,7 +275,8 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
   if (const std::optional<env::MonotonicTime> due = account.due()) {
     const env::MonotonicTime now = clock.now();
     timeout_ns = std::min(timeout_ns, *due - now);
-    patience.timeout_ms = whole_ms(timeout_ns - std::min(timeout_ns / 4, kReturnTripNs));
+    const int64_t return_ns = peers.time_limit_ns(kReturnTripNs, 1);
+    patience.timeout_ms = whole_ms(timeout_ns - std::min(timeout_ns / 4, return_ns));
     // An attempt that began later would have no time for its own refusal.
     call.retry.limit_to(now + patience.timeout_ms * env::kMillisecond);
   }
@@ -277,11 +293,8 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
 RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {
   auto entry = waiting_.extract(id);
   if (entry.empty()) return nullptr;
-  Load& load = loads_[entry.mapped()->asked];
-  MR_ASSERT(load.requests > 0);
-  MR_ASSERT(load.bytes >= entry.mapped()->request.command.size());
-  --load.requests;
-  load.bytes -= entry.mapped()->request.command.size();
+  entry.mapped()->place = {};
+  entry.mapped()->bytes = {};
   return std::move(entry.mapped());
 }
 
@@ -296,9 +309,11 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
   }
   const service::Error& error = reply.error();
   if (may_resend(*call, error)) return resend(std::move(call), std::move(reply));
-  // A restore or a fence closes its keys on all members, so asking another one would not help.
+  // A restore, a fence or a stuck lock closes its keys on all members, so asking another one would
+  // not help.
   if ((error.code != StatusCode::kWrongNode && !is_refusal(error.code)) ||
-      error.reason == service::kRestoring || error.reason == service::kFenced) {
+      error.reason == service::kRestoring || error.reason == service::kFenced ||
+      error.reason == service::kStuckLock) {
     return finish(std::move(call), std::move(reply));
   }
   call->was_refused = true;
@@ -353,7 +368,9 @@ void RangeCaller::look_for_silence_later() {
 
 void RangeCaller::leave_silent_nodes() {
   looks_for_silence_ = false;
-  std::erase_if(loads_, [](const auto& each) { return each.second.requests == 0; });
+  std::erase_if(loads_, [](const auto& each) {
+    return each.second.requests.used() + each.second.pins.used() == 0;
+  });
   std::vector<uint64_t> left;
   for (const auto& [node, load] : loads_) {
     if (!peers.is_silent(node)) continue;

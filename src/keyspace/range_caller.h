@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 
+#include "admission/quota.h"
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "keyspace/history/blocker_endings.h"
@@ -65,14 +66,19 @@ class RangeCaller : public RouterContext {
   using CallPtr = std::unique_ptr<Call>;
   /// The calls that wait for one node.
   struct Load {
-    size_t requests = 0;
-    size_t bytes = 0;
+    explicit Load(const RouterOptions& limits);
+
+    admission::Quota requests;
+    admission::Quota bytes;
+    admission::Quota pins;  ///< Apart, so that the writes of a tenant cannot crowd out its backup.
   };
 
   void begin_round(CallPtr call);
   void answered_here(CallPtr call, RangeReply reply);
   void forward(CallPtr call, const std::vector<service::MemberAddress>& members);
   void ask_next(CallPtr call);
+  /// False if too many calls of this tenant wait for the member.
+  bool take_places(Call& call, NodeId member);
   void send(CallPtr call, NodeId member);
   void ask_on_wire(Call& call, const RangeRequest& request,
                    Callback<void(Result<RangeReply>)> done);

@@ -29,7 +29,6 @@ constexpr size_t kCursorBytesMax = limits::kKeyBytesMax + 1;
 constexpr int64_t kAnyStaleness = -1;
 /// Enough for the fields around a command or a value, with borders of usual length.
 constexpr size_t kUsualHeadBytes = 128;
-constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
 char* copy_to(char* out, std::string_view bytes) {
@@ -78,7 +77,7 @@ struct Envelope {
 template <class Io, MaybeConst<Envelope> T>
 void envelope_fields(Io& io, T& envelope) {
   io(envelope.group, envelope.tenant, envelope.first_attempt, envelope.fingerprint);
-  io.require(!envelope.is_empty() && envelope.tenant.size() <= kTenantBytesMax);
+  io.require(!envelope.is_empty() && envelope.tenant.size() <= admission::Tenant::kNameBytesMax);
   io.require(!is_range_group(envelope.group));
   io.require(envelope.first_attempt || envelope.fingerprint == 0);
 }

@@ -13,7 +13,8 @@ std::string_view known_reason(std::string_view name) {
   for (const std::string_view known :
        {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange, kIdempotencyKeyExpired,
         std::string_view("too_stale"), service::kRangeTooLarge, service::kRestoring,
-        service::kNoLeader, service::kSnapshotExpired, service::kFenced, service::kWeakReplica}) {
+        service::kNoLeader, service::kSnapshotExpired, service::kFenced, service::kWeakReplica,
+        service::kStuckLock}) {
     if (name == known) return known;
   }
   return {};

@@ -18,8 +18,10 @@ namespace multiraft::keyspace {
 /// outdated entry is harmless: the node that is asked refuses, and the entry is dropped.
 class RouteCache {
  public:
-  /// Also the time until a replica that has moved to this node is used.
+  /// Also the time until a replica that has moved to this node is used. Finding a leader may cost
+  /// a round trip, so an entry lasts ten of them longer.
   static constexpr int64_t kLifeNs = env::kSecond;
+  static constexpr int kLifeRoundTrips = 10;
   static constexpr size_t kRoutesMax = 4'096;
 
   /// Null if there is no entry. Valid until the next call.
@@ -31,9 +33,9 @@ class RouteCache {
     return nullptr;
   }
   void add(GroupId range, const std::vector<service::MemberAddress>& members,
-           env::MonotonicTime now) {
+           env::MonotonicTime expires) {
     if (routes_.size() >= limit_of("routes", kRoutesMax)) routes_.clear();
-    routes_[range.value] = {members, now + kLifeNs};
+    routes_[range.value] = {members, expires};
   }
   /// Puts the leader first, which saves writes a hop.
   void prefer(GroupId range, NodeId leader) {

@@ -77,6 +77,8 @@ struct ScanRequest {
   /// The page ends before a key that a transaction may be changing, or has only that key. So it may
   /// be empty without being the last.
   bool ends_at_lock = false;
+  /// With `ends_at_lock`: the scan fails like get_between_adds() if it would have only such a key.
+  bool heeds_adds = false;
   /// If set, the keys are read at the snapshot with this Pin::id, and locks do not matter. The
   /// scan fails with pin_missing() if the range does not have that pin for all of them.
   uint64_t snapshot = 0;
@@ -125,6 +127,9 @@ class KvReader {
   /// nullopt if there is no such key.
   virtual Result<std::optional<KvValue>> get(std::string_view key,
                                              ReadTier tier = ReadTier::kAny) const = 0;
+  /// Like get(), but fails with kConflict if the key has locked adds in the state that is read.
+  virtual Result<std::optional<KvValue>> get_between_adds(std::string_view key,
+                                                          ReadTier tier = ReadTier::kAny) const = 0;
   /// Reads one page, which is consistent in itself. Two pages may come from different states.
   virtual Result<ScanPage> scan(const ScanRequest& request) const = 0;
   /// Reads one key at the snapshot with this Pin::id. Fails with pin_missing().

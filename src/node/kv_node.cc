@@ -12,6 +12,7 @@
 #include "keyspace/watch/watches.h"
 #include "kv/command.h"
 #include "kv/fence_command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/reader_of.h"
 #include "kv/revision_floor.h"
 #include "kv/txn/step.h"
@@ -34,10 +35,14 @@ namespace {
 constexpr uint64_t kFlushBytesMin = 1 * limits::kMiB;
 constexpr int64_t kPaceNoticeTimeoutNs = env::kSecond;
 
-/// Other requests wait for the locks that the later steps of a transaction release.
+/// Other requests wait for the locks that the later steps of a transaction release. A snapshot that
+/// is not renewed expires, and a feed that is not acknowledged is dropped.
 bool is_vital_command(std::string_view command) {
   const std::optional<kv::Step::Kind> step = kv::step_kind(command);
   if (kv::is_fence_command(command)) return !kv::is_fence_write(command);
+  if (const std::optional<kv::PinCommand> pin = kv::decode_pin_command(command)) {
+    return pin->action != kv::PinCommand::Action::kTrim;
+  }
   if (!step) return etcd::is_vital(command);
   return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock &&
          step != kv::Step::Kind::kDecide && step != kv::Step::Kind::kReject;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/sorted_ids.h"
+#include "nodes/node_table.h"
 
 namespace multiraft::node {
 namespace {
@@ -100,7 +101,9 @@ void ReportExchange::fetch(NodeId node, bool fresh, Fetched done) {
     std::optional<nodes::SelfReport> report;
     if (answer && contains(others_, node)) report = nodes::decode_self_report(*answer);
     if (!report) return done(std::nullopt);
-    clock_.sample(node, *report, clock_.now_since_boot() - asked_at);
+    const int64_t round_trip_ns = clock_.now_since_boot() - asked_at;
+    host_.load()->transport().nodes().contacts().note_round_trip(node, round_trip_ns);
+    clock_.sample(node, *report, round_trip_ns);
     clock_.decide(others_.size() + 1);
     fetch_replication(node, fresh, {std::move(*report)}, std::move(done));
   };
@@ -182,7 +185,7 @@ void ReportExchange::begin_collection() {
   };
   for (const NodeId node : others_) fetch(node, /*fresh=*/true, std::bind_front(add, node));
   host::NodeHost& host = *host_.load();
-  host.executor(0).run_at(clock_.now() + kReportTimeoutNs, [this, is_over] {
+  host.executor(0).run_at(clock_.now() + host.time_limit_ns(kReportTimeoutNs, 2), [this, is_over] {
     if (!is_over()) end_collection();
   });
   inspector_.inspect(host, [this, is_over, add](ReplicaInspector::Report replication) {

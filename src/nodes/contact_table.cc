@@ -1,5 +1,8 @@
 #include "nodes/contact_table.h"
 
+#include <algorithm>
+#include <utility>
+
 namespace multiraft::nodes {
 namespace {
 
@@ -53,6 +56,28 @@ Contact ContactTable::contact(NodeId node) const {
 void ContactTable::forget(NodeId node) {
   MutexLock lock(mutex_);
   entries_.erase(node.value);
+  round_trips_.erase(node.value);
+  find_longest_round_trip();
+}
+
+// A single slow response is no measure of distance, because the node may have paused. A limit that
+// is too short fails healthy work, so the estimate rises with the second one, and falls slowly.
+void ContactTable::note_round_trip(NodeId node, int64_t ns) {
+  MutexLock lock(mutex_);
+  RoundTrip& trip = round_trips_[node.value];
+  const int64_t confirmed_ns = std::min({ns, std::exchange(trip.last_ns, ns), kRoundTripNsMax});
+  trip.estimate_ns = std::max(confirmed_ns, trip.estimate_ns * 3 / 4);
+  find_longest_round_trip();
+}
+
+void ContactTable::find_longest_round_trip() {
+  int64_t longest_ns = 0;
+  for (const auto& [node, trip] : round_trips_) {
+    const auto found = entries_.find(node);
+    if (found == entries_.end() || !found->second->read().connected) continue;
+    longest_ns = std::max(longest_ns, trip.estimate_ns);
+  }
+  longest_round_trip_ns_.store(longest_ns, std::memory_order_relaxed);
 }
 
 }  // namespace multiraft::nodes

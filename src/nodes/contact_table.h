@@ -35,6 +35,9 @@ struct Contact {
 /// One per process. Any thread.
 class ContactTable {
  public:
+  /// A node that takes longer is in trouble, and must not prolong the time limits any further.
+  static constexpr int64_t kRoundTripNsMax = env::kSecond;
+
   /// One node. Connections keep this object and write to it on their own threads, lock-free.
   class Entry {
    public:
@@ -58,9 +61,26 @@ class ContactTable {
   Contact contact(NodeId node) const;
   void forget(NodeId node);
 
+  /// A call to the node has taken this long.
+  void note_round_trip(NodeId node, int64_t ns);
+  /// Every time limit for work that involves other nodes comes from here. `nearby_ns` suffices if
+  /// messages take no time, and the work needs so many round trips, perhaps to the farthest node.
+  int64_t time_limit_ns(int64_t nearby_ns, int round_trips) const {
+    return nearby_ns + round_trips * longest_round_trip_ns_.load(std::memory_order_relaxed);
+  }
+
  private:
+  struct RoundTrip {
+    int64_t last_ns = 0;
+    int64_t estimate_ns = 0;
+  };
+
+  void find_longest_round_trip() MR_REQUIRES(mutex_);
+
+  std::atomic<int64_t> longest_round_trip_ns_{0};  ///< To a node that is connected.
   mutable Mutex mutex_;
   absl::flat_hash_map<uint64_t, std::shared_ptr<Entry>> entries_ MR_GUARDED_BY(mutex_);
+  absl::flat_hash_map<uint64_t, RoundTrip> round_trips_ MR_GUARDED_BY(mutex_);
 };
 
 /// An open connection, counted in the table from the constructor or open() until close().

@@ -33,5 +33,24 @@ TEST_F(NodeTableTest, AnswerAtAnAddressThatWasDropped_IsIgnored) {
   EXPECT_EQ(table_.address(node_), std::nullopt);
 }
 
+TEST_F(NodeTableTest, TimeLimits_FollowTheFarthestConnectedNode_ButNoSinglePause) {
+  constexpr int64_t kTripNs = 100 * env::kMillisecond;
+  ContactTable& contacts = table_.contacts();
+  const NodeId nearby(3);
+  for (const NodeId node : {node_, nearby}) contacts.entry(node)->opened({}, 1);
+  for (const int64_t ns : {int64_t{0}, 30 * kTripNs, int64_t{0}}) {
+    contacts.note_round_trip(nearby, ns);
+    EXPECT_EQ(contacts.time_limit_ns(env::kSecond, 3), env::kSecond);
+  }
+  for (int i = 0; i < 2; ++i) contacts.note_round_trip(node_, kTripNs);
+  contacts.note_round_trip(nearby, 0);
+  EXPECT_EQ(contacts.time_limit_ns(env::kSecond, 3), env::kSecond + 3 * kTripNs);
+  for (int i = 0; i < 2; ++i) contacts.note_round_trip(node_, 30 * kTripNs);
+  EXPECT_EQ(contacts.time_limit_ns(0, 1), ContactTable::kRoundTripNsMax);
+  contacts.entry(node_)->closed({});
+  contacts.note_round_trip(nearby, 0);
+  EXPECT_EQ(contacts.time_limit_ns(0, 1), 0);
+}
+
 }  // namespace
 }  // namespace multiraft::nodes

@@ -94,6 +94,7 @@ void forward_request(http::ExchangePtr exchange, const service::Error& error) {
   const std::shared_ptr<client::Request> request = state_of(*exchange).forward;
   if (is_secure) name_sender(*exchange, *request);
   context.forwarder.forwards.add();
+  admission::Account account = *state_of(*exchange).account;
   auto done = [is_secure,
                exchange = std::move(exchange)](const Result<client::Response>& response) {
     if (exchange->is_abandoned()) return;
@@ -106,7 +107,7 @@ void forward_request(http::ExchangePtr exchange, const service::Error& error) {
     }
     exchange->finish();
   };
-  context.forwarder.ask(context.router.budget(), std::move(servers), request, std::move(done));
+  context.forwarder.ask(std::move(account), std::move(servers), request, std::move(done));
 }
 
 bool forward_if_elsewhere(http::ExchangePtr& exchange, const service::Error& error) {

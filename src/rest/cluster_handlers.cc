@@ -19,7 +19,6 @@ constexpr size_t kGroupsPageDefault = 100;
 constexpr size_t kGroupsPageMax = 10'000;
 /// After this many items the worker does other work that is ready.
 constexpr size_t kSliceItems = 128;
-constexpr size_t kListingsMax = 4;
 /// If few groups match, a page ends after this many examined groups.
 constexpr size_t kSeenPerPageMax = 20'000;
 
@@ -52,7 +51,8 @@ void on_cluster(http::Exchange& exchange, const service::ClusterInfo& cluster) {
 }
 
 /// Reads "limit" and "page_token". Returns why the list is refused, if it is.
-std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, uint64_t& from) {
+std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, uint64_t& from,
+                                            admission::Quota::Places& place) {
   limit = kGroupsPageDefault;
   http::QueryParameter parameter;
   for (std::string_view query = call.path.query; http::next_parameter(query, parameter);) {
@@ -66,7 +66,8 @@ std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, u
       return api::bad_request("this \"page_token\" does not come from a response for this list");
     }
   }
-  if (call.context.listings < kListingsMax) return std::nullopt;
+  place = call.context.group_lists.take(call.caller.account);
+  if (place) return std::nullopt;
   MR_COVERAGE("list refused: others are under way");
   return api::overloaded("too many lists are being read at once");
 }
@@ -75,6 +76,7 @@ std::optional<api::Problem> take_list_query(const Call& call, uint64_t& limit, u
 struct Listing {
   Context& context;
   http::ExchangePtr exchange = {};
+  admission::Quota::Places place = {};
   uint64_t left = 0;                   ///< Items that still fit into the page.
   uint64_t node = 0;                   ///< Only groups with a member there; 0: all.
   std::string state = {};              ///< Only groups in this state; empty: all.
@@ -96,7 +98,7 @@ void next_groups(Listing listing, GroupId from) {
 void on_groups(Listing listing, const service::Reply<service::GroupPage>& reply) {
   http::Exchange& exchange = *listing.exchange;
   if (exchange.is_abandoned() || !reply.is_ok()) {
-    --listing.context.listings;
+    listing.place = {};
     if (exchange.is_abandoned()) return;
     add_position(exchange, reply.position);
     return send_error(exchange, reply.error(), reply.position.leader);
@@ -119,7 +121,7 @@ void on_groups(Listing listing, const service::Reply<service::GroupPage>& reply)
   if (more && listing.left > 0 && listing.seen < kSeenPerPageMax) {
     return next_groups(std::move(listing), next);
   }
-  --listing.context.listings;
+  listing.place = {};
   send_json(exchange, end_page(std::move(listing.text), more ? to_string(next) : ""));
 }
 
@@ -189,7 +191,7 @@ void begin_epoch(Call& call) {
 void list_groups(Call& call) {
   Listing listing{call.context};
   uint64_t from = 0;
-  if (const auto problem = take_list_query(call, listing.left, from)) {
+  if (const auto problem = take_list_query(call, listing.left, from, listing.place)) {
     return send_problem(*call.exchange, *problem);
   }
   std::string wrong = call.query.take_number("node", 1, limits::kNodeIdMax, listing.node);
@@ -200,7 +202,6 @@ void list_groups(Call& call) {
     }
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  ++call.context.listings;
   listing.exchange = std::move(call.exchange);
   next_groups(std::move(listing), GroupId(from));
 }
@@ -208,7 +209,8 @@ void list_groups(Call& call) {
 void list_nodes(Call& call) {
   uint64_t limit = 0;
   uint64_t from = 0;
-  if (const auto problem = take_list_query(call, limit, from)) {
+  admission::Quota::Places place;
+  if (const auto problem = take_list_query(call, limit, from, place)) {
     return send_problem(*call.exchange, *problem);
   }
   const auto page_of = [limit, from](const std::vector<service::NodeInfo>& nodes) {

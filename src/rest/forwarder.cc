@@ -90,17 +90,23 @@ std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& hea
   return request;
 }
 
-void Forwarder::ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
+void Forwarder::ask(admission::Account account, std::vector<std::string> servers,
                     std::shared_ptr<const client::Request> request, Done done) {
   const uint64_t id = next_id_++;
-  Call call;
-  call.budget = std::move(budget);
+  Call call(std::move(account));
   call.servers = std::move(servers);
   call.request = std::move(request);
   call.done = std::move(done);
   calls_.emplace(id, std::move(call));
   ask_next(id);
 }
+
+Forwarder::Server& Forwarder::server_at(const std::string& host) {
+  return servers_.try_emplace(host, connections_max_).first->second;
+}
+
+/// TCP needs one round trip, and TLS up to two.
+int64_t Forwarder::connect_limit_ns() const { return peers_.time_limit_ns(kConnectNs, 3); }
 
 void Forwarder::ask_next(uint64_t id) {
   Call& call = calls_.at(id);
@@ -120,10 +126,9 @@ void Forwarder::ask_next(uint64_t id) {
 
 void Forwarder::take_place(uint64_t id) {
   Call& call = calls_.at(id);
-  Server& server = servers_[call.host];
-  if (server.in_use < connections_max_) {
-    ++server.in_use;
-    call.has_place = true;
+  Server& server = server_at(call.host);
+  if (server.connections.has_room_for(call.account)) {
+    call.place = server.connections.take(call.account);
     return connect(id);
   }
   MR_COVERAGE("forwarded request waits for a connection");
@@ -134,16 +139,16 @@ void Forwarder::take_place(uint64_t id) {
 }
 
 void Forwarder::give_place_back(Call& call) {
-  if (!std::exchange(call.has_place, false)) return;
-  Server& server = servers_[call.host];
-  if (server.waiting.empty()) {
-    --server.in_use;
-    return;
-  }
+  if (!std::exchange(call.place, {})) return;
+  Server& server = server_at(call.host);
+  if (server.waiting.empty()) return;
   const uint64_t next = server.waiting.front();
+  Call& first = calls_.at(next);
+  // A place of the reserve does not pass to a tenant that has many.
+  if (!server.connections.has_room_for(first.account)) return;
   server.waiting.pop_front();
-  calls_.at(next).waits = false;
-  calls_.at(next).has_place = true;
+  first.waits = false;
+  first.place = server.connections.take(first.account);
   // The caller may be in the middle of the call that ends, whose connection is put back before
   // this.
   executor_.post(if_alive(lifetime_, [this, next] { connect(next); }));
@@ -154,7 +159,8 @@ void Forwarder::stop_waiting(uint64_t id) {
   const auto found = calls_.find(id);
   if (found == calls_.end() || !found->second.waits) return;
   const std::string& host = found->second.host;
-  std::erase(servers_[host].waiting, id);
+  std::erase(server_at(host).waiting, id);
+  found->second.account.tenant().count_denial(admission::Resource::kConnections);
   finish(id, Status(StatusCode::kOverloaded,
                     std::to_string(connections_max_) + " requests to " + host +
                         " are in progress, and none of them got a response in time"));
@@ -166,7 +172,7 @@ void Forwarder::connect(uint64_t id) {
   call.is_reused = call.connection != nullptr;
   if (call.is_reused) return send(id);
   env_.network().connect(
-      executor_, *env::Address::parse(call.host), kConnectNs,
+      executor_, *env::Address::parse(call.host), connect_limit_ns(),
       if_alive(lifetime_, [this, id](Result<std::unique_ptr<env::Stream>> stream) {
         connected(id, std::move(stream));
       }));
@@ -187,7 +193,7 @@ void Forwarder::send(uint64_t id) {
   Call& call = calls_.at(id);
   client::Connection::Limits patience = kLimits;
   if (call.request->method == "GET" && call.next < call.servers.size()) {
-    patience.answer_ns = kReadPatienceNs;
+    patience.answer_ns = peers_.time_limit_ns(kReadPatienceNs, 2);
   }
   // The call outlives its connection, and therefore the sink.
   call.connection->exchange(
@@ -205,7 +211,7 @@ bool Forwarder::take(Call& call, std::string_view bytes) {
     call.charged_bytes =
         std::min(std::max(2 * call.charged_bytes, size + kChargeStepBytes), kBodyBytesMax);
     call.charge.reset();
-    call.charge = MemoryCharge::take(call.budget, call.charged_bytes);
+    call.charge = MemoryCharge::take(call.account.memory(), call.charged_bytes);
     call.too_long = call.charge == nullptr;
   }
   if (!call.too_long) call.body.append(bytes);
@@ -225,7 +231,7 @@ void Forwarder::answered(uint64_t id, Result<client::Response> response) {
       MR_COVERAGE("kept connection to another node was closed");
       --call.next;  // Try the same server on a new connection.
     }
-    servers_[call.host].idle.clear();
+    server_at(call.host).idle.clear();
     call.body.clear();
     return ask_next(id);
   }
@@ -250,7 +256,7 @@ void Forwarder::finish(uint64_t id, Result<client::Response> response) {
 }
 
 std::unique_ptr<client::Connection> Forwarder::take_idle(const std::string& host) {
-  std::vector<Idle>& idle = servers_[host].idle;
+  std::vector<Idle>& idle = server_at(host).idle;
   if (idle.empty()) return nullptr;
   Idle newest = std::move(idle.back());
   idle.pop_back();
@@ -263,7 +269,7 @@ std::unique_ptr<client::Connection> Forwarder::take_idle(const std::string& host
 
 void Forwarder::keep(const std::string& host, std::unique_ptr<client::Connection> connection) {
   if (!connection->is_open()) return;
-  std::vector<Idle>& idle = servers_[host].idle;
+  std::vector<Idle>& idle = server_at(host).idle;
   if (idle.size() >= connections_max_) idle.erase(idle.begin());
   idle.push_back({env_.clock().now(), std::move(connection)});
   if (!std::exchange(closing_idle_, true)) after(kIdleNs, [this] { close_idle(); });
@@ -278,14 +284,17 @@ void Forwarder::close_idle() {
   }
   std::erase_if(servers_, [](const auto& each) {
     const Server& server = each.second;
-    return server.idle.empty() && server.in_use == 0 && server.waiting.empty();
+    return server.idle.empty() && server.connections.used() == 0 && server.waiting.empty();
   });
   if (closing_idle_) after(kIdleNs, [this] { close_idle(); });
 }
 
-std::unique_ptr<RemoteStream> Forwarder::open_stream(RemoteStream::Options options) {
-  if (static_cast<size_t>(streams_.use_count()) > connections_max_) return nullptr;
-  return std::make_unique<RemoteStream>(env_, executor_, std::move(options), streams_);
+std::unique_ptr<RemoteStream> Forwarder::open_stream(const admission::Account& account,
+                                                     RemoteStream::Options options) {
+  std::shared_ptr<const void> place = streams_.take_shared(account);
+  if (place == nullptr) return nullptr;
+  options.connect_limit_ns = connect_limit_ns();
+  return std::make_unique<RemoteStream>(env_, executor_, std::move(options), std::move(place));
 }
 
 void Forwarder::after(int64_t ns, Task task) {

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "admission/quota.h"
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/memory_budget.h"
@@ -40,17 +41,19 @@ class Forwarder {
   using Done = Callback<void(Result<client::Response>)>;
 
   /// `connections_max`: to each other node. More requests wait for a free one.
-  Forwarder(env::Environment& env, env::Executor& executor, size_t connections_max)
-      : env_(env), executor_(executor), connections_max_(connections_max) {}
+  Forwarder(env::Environment& env, env::Executor& executor, const keyspace::Peers& peers,
+            size_t connections_max)
+      : env_(env), executor_(executor), peers_(peers), connections_max_(connections_max) {}
 
   /// Sends the request to the first of `servers` (URLs) that can be reached. kUnavailable: none was
   /// reached; kUnknownOutcome: the request was sent but no answer came; kOverloaded: not enough
-  /// memory in `budget` for the answer, which is counted there until `done` gets it, or the server
+  /// memory in `account` for the answer, which is counted there until `done` gets it, or the server
   /// answers too slowly for all who ask it.
-  void ask(std::shared_ptr<MemoryBudget> budget, std::vector<std::string> servers,
+  void ask(admission::Account account, std::vector<std::string> servers,
            std::shared_ptr<const client::Request> request, Done done);
   /// Null if too many streams are open. They do not use the connections of ask().
-  std::unique_ptr<RemoteStream> open_stream(RemoteStream::Options options);
+  std::unique_ptr<RemoteStream> open_stream(const admission::Account& account,
+                                            RemoteStream::Options options);
   /// Keeps a request that waits for streams alive, until release() or stop().
   void hold(std::shared_ptr<void> request) { held_.insert(std::move(request)); }
   void release(const std::shared_ptr<void>& request) { held_.erase(request); }
@@ -63,14 +66,16 @@ class Forwarder {
 
  private:
   struct Call {
-    std::shared_ptr<MemoryBudget> budget;
+    explicit Call(admission::Account payer) : account(std::move(payer)) {}
+
+    admission::Account account;
     std::vector<std::string> servers;
     std::shared_ptr<const client::Request> request;
     Done done;
     size_t next = 0;  ///< In `servers`.
     std::string host;
-    bool waits = false;      ///< For one of the server's connections.
-    bool has_place = false;  ///< Counted in Server::in_use.
+    bool waits = false;              ///< For one of the server's connections.
+    admission::Quota::Places place;  ///< Among Server::connections.
     std::unique_ptr<client::Connection> connection;
     bool is_reused = false;
     std::string failures;
@@ -87,11 +92,16 @@ class Forwarder {
 
   /// Another node, as far as this worker talks to it.
   struct Server {
-    std::vector<Idle> idle;  ///< Newest last.
-    size_t in_use = 0;
+    explicit Server(size_t connections_max)
+        : connections(connections_max, admission::Resource::kConnections) {}
+
+    std::vector<Idle> idle;        ///< Newest last.
+    admission::Quota connections;  ///< Those that are in use.
     std::deque<uint64_t> waiting;
   };
 
+  Server& server_at(const std::string& host);
+  int64_t connect_limit_ns() const;
   void ask_next(uint64_t id);
   void take_place(uint64_t id);
   void give_place_back(Call& call);
@@ -109,14 +119,14 @@ class Forwarder {
 
   env::Environment& env_;
   env::Executor& executor_;
+  const keyspace::Peers& peers_;
   const size_t connections_max_;
   std::map<uint64_t, Call> calls_;
   uint64_t next_id_ = 1;
   std::map<std::string, Server> servers_;  ///< By "HOST:PORT".
   bool closing_idle_ = false;              ///< close_idle() is scheduled.
   std::set<std::shared_ptr<void>> held_;
-  /// Each open stream has a reference to it.
-  const std::shared_ptr<const void> streams_ = std::make_shared<char>();
+  admission::Quota streams_{connections_max_, admission::Resource::kConnections};
   Lifetime lifetime_;
 };
 

@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "admission/testing/callers.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
 #include "kv/command.h"
@@ -187,6 +188,17 @@ TEST_F(ForwarderTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
   EXPECT_THAT(answer.body, HasSubstr("passed on"));
 }
 
+/// The forwarder asks them only for time limits.
+class NearbyPeers final : public keyspace::Peers {
+ public:
+  uint32_t cluster_version() const override { return 0; }
+  bool is_silent(NodeId) const override { return false; }
+  std::string host_of(NodeId) const override { return {}; }
+  void ask(NodeId, CallPayload, int64_t, Callback<void(Result<CallPayload>)>) override {
+    ADD_FAILURE() << "a request for keys was sent";
+  }
+};
+
 TEST(ForwarderConnections, ServerThatHangs_TakesOnlySoMany) {
   env::SimScheduler scheduler(1);
   env::SimNetwork network(scheduler, 1);
@@ -199,13 +211,15 @@ TEST(ForwarderConnections, ServerThatHangs_TakesOnlySoMany) {
   const auto listener = there.network().listen(
       *server, {"", 9090}, [&](auto stream) { accepted.push_back(std::move(stream)); });
   const auto worker = here.start_executor("worker");
-  Forwarder forwarder(here, *worker, 2);
+  const NearbyPeers peers;
+  const admission::Account account = admission::testing::new_account();
+  Forwarder forwarder(here, *worker, peers, 2);
   std::vector<StatusCode> ended;
   const auto ask = [&] {
     auto request = std::make_shared<client::Request>();
     request->target = "/1/key";
-    forwarder.ask(std::make_shared<MemoryBudget>(limits::kMiB), {"http://there:9090/1/key"},
-                  std::move(request), [&](const Result<client::Response>& response) {
+    forwarder.ask(account, {"http://there:9090/1/key"}, std::move(request),
+                  [&](const Result<client::Response>& response) {
                     ended.push_back(response.status().code());
                   });
   };

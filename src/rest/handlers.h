@@ -2,11 +2,13 @@
 // The handlers of the routes (routes/table.cc), and what they share. Each runs on the worker that
 // has the connection, and must finish the exchange, now or later.
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "admission/quota.h"
 #include "api/json_body.h"
 #include "http/bundle.h"
 #include "keyspace/router.h"
@@ -23,6 +25,8 @@ namespace multiraft::rest {
 
 class SnapshotCuts;
 
+inline constexpr size_t kGroupListsMax = 4;
+
 /// What the handlers of one worker work with. Replies of the service may come after it is gone;
 /// then the exchange is abandoned.
 struct Context {
@@ -38,8 +42,13 @@ struct Context {
   WatchHandler watches{service, router.watches(), forwarder, fill_error};
   const std::shared_ptr<RankingCache> rankings = std::make_shared<RankingCache>(admin, env.clock());
   bool draining = false;     ///< /readyz fails.
-  size_t listings = 0;       ///< Number of lists in progress.
   SharedBytes openapi = {};  ///< Made for the first request, and shared by all responses.
+  // -- What is in progress.
+  admission::Quota key_requests{options.requests_per_worker_max, admission::Resource::kRequests};
+  /// These are apart, so that operators and backups get through a flood of their own tenant.
+  admission::Quota other_requests{std::max<size_t>(1, options.requests_per_worker_max / 4),
+                                  admission::Resource::kRequests};
+  admission::Quota group_lists{kGroupListsMax, admission::Resource::kRequests};
   // -- Here only so that their memory is reused.
   api::PutBody put = {};
   std::string key = {};

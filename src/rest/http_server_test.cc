@@ -399,7 +399,7 @@ TEST(HttpServer_SilentConnectionPastTheLimit, GivesItsPlaceUp) {
 
 TEST(HttpServer_TooManyPendingRequests_Are429, ButProbesAnswer) {
   RestOptions options;
-  options.limits.pending_per_worker_max = 2;
+  options.requests_per_worker_max = 2;
   TestServer s(options, 1);
   s.cluster.hold();
   auto one = s.connect();

@@ -8,7 +8,6 @@
 namespace multiraft::rest {
 namespace {
 
-constexpr int64_t kStreamConnectNs = 2 * env::kSecond;
 /// A backup waits for a leader first.
 constexpr client::Connection::Limits kStreamLimits{10 * env::kSecond, 12 * env::kSecond,
                                                    limits::kMiB};
@@ -39,7 +38,7 @@ void RemoteStream::connect() {
         },
         kStreamLimits, [this](const Result<client::Response>& response) { end(response); });
   };
-  env_.network().connect(executor_, where->address, kStreamConnectNs,
+  env_.network().connect(executor_, where->address, options_.connect_limit_ns,
                          if_alive(lifetime_, std::move(send)));
 }
 

@@ -22,7 +22,8 @@ class RemoteStream final : public http::BodyStream {
     /// Called once: with the head of a 200 when its body begins, or with whatever came instead.
     /// Only in the second case it may destroy the stream.
     Callback<void(const Result<client::Response>&)> opened;
-    Task wake;  ///< next() has news. Must not destroy the stream.
+    int64_t connect_limit_ns = 0;  ///< Forwarder::open_stream() sets it.
+    Task wake;                     ///< next() has news. Must not destroy the stream.
   };
 
   /// No callback comes before the constructor returns. `place` is held until the destructor.

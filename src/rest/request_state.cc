@@ -81,6 +81,7 @@ void RequestState::clear() {
   is_impatient = false;
   respond_by.reset();
   account.reset();
+  place = {};
   group.reset();
   term = {};
   failures = nullptr;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "admission/caller.h"
+#include "admission/quota.h"
 #include "api/problem.h"
 #include "http/exchange.h"
 #include "multiraft/client.h"
@@ -37,6 +38,7 @@ struct RequestState final : http::HandlerState {
   bool is_impatient = false;
   std::optional<env::MonotonicTime> respond_by;  ///< From Multiraft-Timeout.
   std::optional<admission::Account> account;     ///< Opened once the user is known.
+  admission::Quota::Places place;                ///< Among the requests in progress.
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
   LimitedLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.

@@ -77,6 +77,12 @@ bool uses_keys(const Family& family) {
   return family.subject != Subject::kCluster && family.counted_as != RouteClass::kManagement;
 }
 
+bool is_key_request(const Family& family) {
+  return family.counted_as == RouteClass::kKeyValue ||
+         family.counted_as == RouteClass::kKeyValueV1 || family.counted_as == RouteClass::kWatch ||
+         family.counted_as == RouteClass::kBundle;
+}
+
 bool is_small_write(const http::RequestHead& head) {
   return head.method != http::Method::kGet && head.method != http::Method::kHead && !head.chunked &&
          admission::ParentBudget::is_small_write(head.content_length.value_or(0));
@@ -235,10 +241,41 @@ bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& 
   return path.is_found() && !gate_->judge(path, head, peer).problem;
 }
 
-bool RestHandler::has_memory_for_body(const http::RequestHead& head) {
+std::shared_ptr<const auth::User> RestHandler::user_of(const RouteMatch& path,
+                                                       const http::RequestHead& head,
+                                                       const env::Peer& peer) const {
+  return gate_ && path.is_found() ? gate_->judge(path, head, peer).user : nullptr;
+}
+
+Result<std::shared_ptr<MemoryBudget>> RestHandler::share_for_body(const http::RequestHead& head,
+                                                                  const env::Peer& peer) {
+  const RouteMatch path = match_route(head.method, head.target);
+  const std::shared_ptr<const auth::User> user = user_of(path, head, peer);
+  admission::Accounts& accounts = context_.router.accounts();
+  const admission::Account account = user ? accounts.for_user(user->name) : accounts.for_client();
   admission::ParentBudget* const parent = context_.router.parent_budget();
-  return parent == nullptr || !parent->is_used_up() ||
-         !uses_keys(match_route(head.method, head.target).family());
+  const bool is_large = head.chunked || head.content_length.value_or(0) >= kChargedBytesMin;
+  if (parent != nullptr && is_large && uses_keys(path.family()) &&
+      !parent->has_room_for(account.tenant())) {
+    return admission::no_memory();
+  }
+  return account.memory();
+}
+
+// Clients without credentials cannot be told apart, so they have no share. Another node reuses its
+// connections for all users, and divides them itself.
+Result<std::shared_ptr<const void>> RestHandler::place_for_connection(const http::RequestHead& head,
+                                                                      const env::Peer& peer) {
+  if (!gate_ || peer.is_node) return std::shared_ptr<const void>();
+  const RouteMatch path = match_route(head.method, head.target);
+  const auto user = path.family().is_vital() ? nullptr : user_of(path, head, peer);
+  if (user == nullptr) return std::shared_ptr<const void>();
+  if (auto place = connections_.take_shared(context_.router.accounts().for_user(user->name))) {
+    return place;
+  }
+  return Status(StatusCode::kOverloaded,
+                "this node keeps its last connections for users who have few: close some "
+                "connections of this user, or use another node");
 }
 
 std::string_view RestHandler::cluster() {
@@ -314,12 +351,24 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
     const Status admitted = parent->admit(state_of(exchange).account->tenant());
     if (!admitted) return api::overloaded(admitted.message());
   }
-  if (!family.is_vital() &&
-      (exchange.is_server_overloaded() || !exchange.hold(copied_bytes_of(head)))) {
-    MR_COVERAGE("request refused by overload");
-    return api::overloaded("too many requests are waiting, or too many bytes are being held");
+  return family.is_vital() ? std::nullopt : take_place(exchange, family, head);
+}
+
+std::optional<api::Problem> RestHandler::take_place(http::Exchange& exchange, const Family& family,
+                                                    const http::RequestHead& head) {
+  RequestState& state = state_of(exchange);
+  admission::Quota& requests =
+      is_key_request(family) ? context_.key_requests : context_.other_requests;
+  state.place = requests.take(*state.account);
+  if (state.place && !state.account->memory()->exhausted() &&
+      exchange.hold(copied_bytes_of(head))) {
+    return std::nullopt;
   }
-  return std::nullopt;
+  MR_COVERAGE("request refused by overload");
+  // The refusal may wait long for a client that does not read, and needs no place meanwhile.
+  if (std::exchange(state.place, {})) return api::overloaded(admission::no_memory().message());
+  return api::overloaded(
+      "too many requests are in progress: retry in a moment, and send fewer at once");
 }
 
 void RestHandler::open_account(http::Exchange& exchange, const admission::Deadline& deadline) {

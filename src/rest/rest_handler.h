@@ -20,7 +20,9 @@ namespace multiraft::rest {
 class RestHandler final : public http::Handler {
  public:
   /// The references must outlive it. `insecure`: this worker's counter for the Gate.
-  RestHandler(Context context, Counter& insecure) : context_(std::move(context)) {
+  /// `connections`: those of all workers that belong to users.
+  RestHandler(Context context, Counter& insecure, admission::Quota& connections)
+      : context_(std::move(context)), connections_(connections) {
     if (const security::Policy* policy = context_.options.security) {
       gate_.emplace(*policy, context_.admin, context_.env, context_.forwarder, insecure);
     }
@@ -33,7 +35,10 @@ class RestHandler final : public http::Handler {
   bool is_probe(const http::RequestHead& head) override;
   bool wants_body(const http::RequestHead& head) override;
   bool admits_sender(const http::RequestHead& head, const env::Peer& peer) override;
-  bool has_memory_for_body(const http::RequestHead& head) override;
+  Result<std::shared_ptr<MemoryBudget>> share_for_body(const http::RequestHead& head,
+                                                       const env::Peer& peer) override;
+  Result<std::shared_ptr<const void>> place_for_connection(const http::RequestHead& head,
+                                                           const env::Peer& peer) override;
   void handle(http::ExchangePtr exchange, const http::RequestHead& head,
               std::string_view body) override;
   void refuse(http::Exchange& exchange, const http::RequestHead* head, http::ProtocolError error,
@@ -49,6 +54,12 @@ class RestHandler final : public http::Handler {
   void add_cluster(http::Exchange& exchange);
   /// Refuses a request that names a cluster other than this node's.
   std::optional<api::Problem> check_cluster(const http::RequestHead& head);
+  /// Null unless the request is for a route that needs credentials, and has valid ones.
+  std::shared_ptr<const auth::User> user_of(const RouteMatch& path, const http::RequestHead& head,
+                                            const env::Peer& peer) const;
+  /// Takes the request's place among those in progress, and the memory for its head.
+  std::optional<api::Problem> take_place(http::Exchange& exchange, const Family& family,
+                                         const http::RequestHead& head);
   void open_account(http::Exchange& exchange, const admission::Deadline& deadline);
   /// Calls the handler of an admitted request, now or in its turn.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
@@ -64,6 +75,7 @@ class RestHandler final : public http::Handler {
   std::string parse_query(const RouteMatch& path);
 
   Context context_;
+  admission::Quota& connections_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
   LimitedLog other_machines_{context_.env, /*lines_per_window=*/1};
   const http::HostNames hosts_{context_.options.host_names, context_.options.unknown_hosts};

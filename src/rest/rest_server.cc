@@ -34,20 +34,24 @@ class RestServerImpl final : public RestServer {
  public:
   RestServerImpl(const RestOptions& options, env::Environment& env,
                  std::vector<keyspace::Router*> routers)
-      : options_(options), routers_(std::move(routers)), insecure_(routers_.size()) {
+      : options_(options),
+        routers_(std::move(routers)),
+        insecure_(routers_.size()),
+        connections_(admission::DividedLimit::with_reserve_within(options.limits.connections_max),
+                     admission::Resource::kConnections) {
     for (size_t i = 0; i < routers_.size(); ++i) {
       stats_.push_back(std::make_unique<http::AccessStats>(kRouteClassNames));
     }
     traffic_ = std::make_unique<TrafficHistory>(pointers_to(stats_));
     for (keyspace::Router* router : routers_) {
-      forwarders_.push_back(
-          std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
+      forwarders_.push_back(std::make_unique<Forwarder>(env, router->executor(), router->peers(),
+                                                        options.forward_connections_max));
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
       const auto metrics = [this] { return render_metrics(); };
       handlers_.push_back(std::make_unique<RestHandler>(
           Context{options_, env, *routers_[i], *forwarders_[i], *traffic_, cuts_, metrics},
-          insecure_[i]));
+          insecure_[i], connections_));
     }
   }
 
@@ -139,6 +143,7 @@ class RestServerImpl final : public RestServer {
   const RestOptions options_;
   const std::vector<keyspace::Router*> routers_;
   std::vector<Counter> insecure_;
+  admission::Quota connections_;
   SnapshotCuts cuts_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
   std::unique_ptr<TrafficHistory> traffic_;

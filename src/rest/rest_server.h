@@ -28,6 +28,8 @@ struct RestOptions {
   http::UnknownHosts unknown_hosts = http::UnknownHosts::kAllowed;
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
+  /// Requests for keys that are in progress. Other requests have a quarter as many places.
+  size_t requests_per_worker_max = multiraft::limits::kPendingRequestsPerWorkerMax;
   const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.
   /// Added to multiraft_insecure_requests_total. Called on any thread; may be null.
   std::function<uint64_t()> insecure_store_calls;

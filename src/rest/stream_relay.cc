@@ -31,7 +31,7 @@ class StreamRelay : public std::enable_shared_from_this<StreamRelay> {
     options.wake = [exchange = &*exchange_, relay = weak_from_this()] {
       if (relay.expired()) exchange->resume();
     };
-    stream_ = forwarder_.open_stream(std::move(options));
+    stream_ = forwarder_.open_stream(*state_of(*exchange_).account, std::move(options));
     if (!stream_) answer(Status(StatusCode::kOverloaded, "too many streams are open"));
   }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "admission/accounts.h"
-#include "admission/parent_budget.h"
+#include "admission/divided_limit.h"
 #include "host/options.h"
 #include "keyspace/router.h"
 #include "kv/store/effect_budget.h"
@@ -127,7 +127,7 @@ MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes, uint64_t memt
   // leave room for the largest body, also to tenants that cannot use the parent's reserve.
   const uint64_t needed = sum_of(BudgetKind::kLasting) + limits::kHttpBodyBytesMax + kMiB;
   const uint64_t least =
-      std::max(kParentBytesMin, needed + needed / (admission::ParentBudget::kReserveDivisor - 1));
+      std::max(kParentBytesMin, needed + needed / (admission::DividedLimit::kReserveDivisor - 1));
   const uint64_t set_aside = sum_of(BudgetKind::kFixed) + margin_bytes();
   parent_bytes_ = std::max(least, total_bytes - std::min(total_bytes, set_aside));
 }

@@ -5,7 +5,7 @@
 #include <set>
 #include <vector>
 
-#include "admission/parent_budget.h"
+#include "admission/divided_limit.h"
 #include "base/worker_budgets.h"
 #include "host/options.h"
 
@@ -22,7 +22,7 @@ std::vector<uint64_t> legal_sizes() {
 
 /// What the parent allows to a tenant that holds much memory itself.
 uint64_t unreserved(const MemoryPlan& plan) {
-  return plan.parent_bytes() - plan.parent_bytes() / admission::ParentBudget::kReserveDivisor;
+  return plan.parent_bytes() - plan.parent_bytes() / admission::DividedLimit::kReserveDivisor;
 }
 
 TEST(MemoryPlan, Table_HasOneNamedRowForEachBudget) {

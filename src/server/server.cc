@@ -380,7 +380,7 @@ Status ServerImpl::start_rest() {
   options.limits.probe_connections_max = plan.http_probes_max;
   options.limits.backlog_bytes_per_worker_max =
       memory_.bytes(Budget::kWaitingResponses) / routers.size();
-  options.limits.pending_per_worker_max = std::min<uint64_t>(
+  options.requests_per_worker_max = std::min<uint64_t>(
       memory_.pending_requests_max() / routers.size(), limits::kPendingRequestsPerWorkerMax);
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;

@@ -7,7 +7,7 @@ mr_module(service
          service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
          txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
-         txn/waste_shares.h
+         txn/lock_waiters.h txn/stuck_lock.h txn/waste_shares.h
          history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_preconditions.cc node_backups.cc node_data.cc

@@ -3,11 +3,26 @@
 #include <optional>
 
 #include "kv/command.h"
+#include "kv/fence_command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::service {
+namespace {
+
+/// Such a command rewrites the descriptor of its range.
+constexpr size_t kControlRows = 16;
+
+}  // namespace
 
 admission::WriteWindows::Write measure_command(GroupId group, std::string_view command) {
+  if (kv::is_pin_command(command) ||
+      (kv::is_fence_command(command) && !kv::is_fence_write(command))) {
+    return {.group = group,
+            .cost = command.size() + kControlRows * admission::kRowCost,
+            .bytes = command.size(),
+            .is_control = true};
+  }
   if (!kv::step_kind(command)) {
     const std::optional<size_t> rows = kv::count_named_keys(command);
     if (!rows) return {.group = group, .cost = command.size(), .bytes = command.size(), .spans = 1};

@@ -7,6 +7,7 @@
 #include "admission/testing/callers.h"
 #include "host/testing/sim_hosts.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 
 namespace multiraft::service {
 namespace {
@@ -47,6 +48,12 @@ TEST_F(AdmittedWriteTest, DeletionsOfSmallPrefixes_GetMoreRoom_UntilALargeOneIsM
   EXPECT_GE(fill_window("small/", "small0"), 60U);
   fill_window("large/", "large0", 1);
   EXPECT_LE(fill_window("small/", "small0"), 3U);
+}
+
+TEST_F(AdmittedWriteTest, PinCommands_AreControlCommands) {
+  const SharedBytes pin = kv::encode_pin_command({.pin = {.id = 1}});
+  EXPECT_TRUE(measure_command(SimHosts::kGroup, pin).is_control);
+  EXPECT_FALSE(measure_command(SimHosts::kGroup, kv::encode_put("k", "v")).is_control);
 }
 
 }  // namespace

@@ -190,7 +190,8 @@ void GroupFinder::find(GroupId group, Callback<void(Error)> done) {
               "group" +
               age_text()});
   };
-  const int64_t patience_ns = kRegistryPatienceNs - context_.registry_silence_ns();
+  const int64_t patience_ns =
+      context_.host->time_limit_ns(kRegistryPatienceNs, 2) - context_.registry_silence_ns();
   if (patience_ns <= 0) return answer(false);
   // The read or its time limit answers, whichever comes first.
   const auto waiting = std::make_shared<Callback<void(bool)>>(std::move(answer));

@@ -13,6 +13,7 @@
 #include "multiraft/types.h"
 #include "registry/types.h"
 #include "service/service.h"
+#include "service/txn/stuck_lock.h"
 
 namespace multiraft::service {
 
@@ -43,7 +44,9 @@ class GroupFinder {
       return done({name_others(subject, group, status, position.leader), position});
     }
     if (status.code() != StatusCode::kNotFound) {
-      const std::string_view reason = host::is_leaderless(status) ? kNoLeader : "";
+      const std::string_view reason = host::is_leaderless(status) ? kNoLeader
+                                      : is_stuck_lock(status)     ? kStuckLock
+                                                                  : "";
       return done({Error{status.code(), status.message(), {}, reason}, position});
     }
     find(group, [subject, group, done = std::move(done)](Error error) mutable {

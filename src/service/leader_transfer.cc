@@ -30,7 +30,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
         registry_(std::move(registry)),
         group_(group),
         to_(to),
-        deadline_(clock.now() + kChoiceNs),
+        deadline_(clock.now() + host.time_limit_ns(kChoiceNs, 2)),
         done_(std::move(done)) {}
 
   void look() {
@@ -72,7 +72,7 @@ class Transfer final : public std::enable_shared_from_this<Transfer> {
                       : "no other voter that may lead has caught up"),
            leader});
     }
-    deadline_ = clock_.now() + kTimeoutNs;
+    deadline_ = clock_.now() + host_.time_limit_ns(kTimeoutNs, 4);
     host_.transfer_leadership(group_, target_);
     look_later();
   }

@@ -1,6 +1,7 @@
 #pragma once
 // Implements Administration: changes go to the controller, answers come from the registry.
 
+#include "admission/quota.h"
 #include "nodes/report_table.h"
 #include "service/administration.h"
 #include "service/group_finder.h"
@@ -73,7 +74,7 @@ class NodeAdministration final : public Administration {
   void start_after_local_check(registry::RegistryCommand command, const ChangeOptions& options,
                                Started done);
   void start(MoveReplica move, const ChangeOptions& options, Started done);
-  std::optional<Error> check_backup_limit() const;
+  static Error too_many_backups();
   void check_stop_with(StopRequest request, nodes::FreshReports reports,
                        Callback<void(Reply<StopVerdict>)> done);
   /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
@@ -86,8 +87,9 @@ class NodeAdministration final : public Administration {
   const NodeServiceContext& context_;
   env::Executor& executor_;
   GroupFinder& finder_;
-  /// Each backup under way holds a reference.
-  const std::shared_ptr<const int> backups_ = std::make_shared<const int>();
+  /// Each keeps old versions of keys in the engine, and a thread of the pool busy.
+  static constexpr size_t kBackupsMax = 4;
+  admission::Quota backups_{kBackupsMax, admission::Resource::kRequests};  ///< Those under way.
 };
 
 }  // namespace multiraft::service

@@ -19,9 +19,6 @@
 namespace multiraft::service {
 namespace {
 
-/// Per worker. Each keeps old versions of keys in the engine, and a thread of the pool busy.
-constexpr long kBackupsMax = 4;
-
 /// The keys of a frozen range may have been written in its neighbour since.
 Result<std::unique_ptr<SnapshotReader>> state_for_backup(GroupId group, uint64_t snapshot,
                                                          const host::ReadPermit& permit) {
@@ -61,8 +58,7 @@ Status find_store(const registry::RegistryView& view, GroupId group, const host:
 
 }  // namespace
 
-std::optional<Error> NodeAdministration::check_backup_limit() const {
-  if (backups_.use_count() <= kBackupsMax) return std::nullopt;
+Error NodeAdministration::too_many_backups() {
   return Error{StatusCode::kOverloaded, "this worker is already sending " +
                                             std::to_string(kBackupsMax) +
                                             " backups, which is its limit"};
@@ -96,9 +92,10 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry),
                                   StatusCode::kConflict);
   }
-  if (Refusal refused = check_backup_limit()) return done({*refused});
+  std::shared_ptr<const void> taken = backups_.take_shared(caller.account);
+  if (taken == nullptr) return done({too_many_backups()});
   if (view.number != 0) return done({view_missing(group, view.node)});
-  auto read = [this, caller, group, view, place = backups_, wake = std::move(wake),
+  auto read = [this, caller, group, view, place = std::move(taken), wake = std::move(wake),
                done = std::move(done)](const host::ReadPermit& permit) mutable {
     Result<std::unique_ptr<SnapshotReader>> reader = state_for_backup(group, view.snapshot, permit);
     // The registry here may not know the restore yet.

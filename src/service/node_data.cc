@@ -54,18 +54,6 @@ size_t bytes_of(const WriteAnswer& answer) {
   return bytes;
 }
 
-/// True if `key`, with which the page may begin, has no locked add and is still as the page shows
-/// it. AddWatch also notices the adds to other keys, and beside a busy counter these would make
-/// every large page fail.
-bool is_settled(const kv::KvReader& reader, const std::string& key, const kv::ScanPage& page,
-                kv::ReadTier tier) {
-  if (reader.transactions()->has_adds(key, key_after(key))) return false;
-  const Result<std::optional<kv::KvValue>> now = reader.get(key, tier);
-  if (!now) return false;
-  const bool is_shown = !page.items.empty() && page.items.front().key == key;
-  return *now ? is_shown && (*now)->revision == page.items.front().revision : !is_shown;
-}
-
 }  // namespace
 
 // -- Choosing the state to read.
@@ -240,12 +228,9 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
            auto fetch = [this, group, is_exact, snapshot = options.snapshot, key = std::move(key)](
                             const Account& payer, const kv::KvReader& reader,
                             kv::ReadTier tier) -> Result<ReadAnswer> {
-             const AddWatch adds(reader, is_exact, {key});
-             Result<ReadAnswer> value = fetch_key(payer, group, key, snapshot, reader, tier);
-             if (value && adds.has_met_one()) return locked_meanwhile();
-             return value;
+             return fetch_key(payer, group, key, snapshot, is_exact, reader, tier);
            };
-           if (waits && is_exact && has_adds(permit, {awaited})) {
+           if (waits && is_exact && has_adds(permit, awaited)) {
              return read_in_turn(account, group, selectors_of({{awaited}}), Effort::kOneKey,
                                  std::move(fetch), std::move(done));
            }
@@ -258,11 +243,12 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
 }
 
 Result<ReadAnswer> NodeService::fetch_key(const Account& account, GroupId group,
-                                          std::string_view key, uint64_t snapshot,
+                                          std::string_view key, uint64_t snapshot, bool is_exact,
                                           const kv::KvReader& reader, kv::ReadTier tier) const {
   if (account.memory()->exhausted()) return admission::no_memory();
-  Result<std::optional<kv::KvValue>> found =
-      snapshot != 0 ? reader.get_at(snapshot, key, tier) : reader.get(key, tier);
+  Result<std::optional<kv::KvValue>> found = snapshot != 0 ? reader.get_at(snapshot, key, tier)
+                                             : is_exact    ? reader.get_between_adds(key, tier)
+                                                           : reader.get(key, tier);
   if (!found) return found.status();
   std::optional<kv::KvValue>& stored = *found;
   count_read(group, key, key.size() + (stored ? stored->value.size() : 0));
@@ -334,11 +320,9 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   if (heeds_locks(group, options)) awaited = awaited_by(query);
   // The other keys of a page have no locks at all.
   const bool is_exact = awaited && heeds_adds(group, options);
-  auto fetch = [this, group, ends_at_lock, is_exact, awaited, snapshot = options.snapshot,
+  auto fetch = [this, group, ends_at_lock, is_exact, snapshot = options.snapshot,
                 query = std::move(query)](const Account& account, const kv::KvReader& reader,
                                           kv::ReadTier tier) -> Result<ScanAnswer> {
-    const AddWatch adds(reader, is_exact && ends_at_lock,
-                        {awaited ? std::string_view(awaited->first) : std::string_view()});
     // Reserve memory before reading, because the size of the page is unknown.
     const Result<admission::Charge> reserved = account.charge(kPageBytesMax);
     if (!reserved) return reserved.status();
@@ -352,14 +336,12 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.count_only = query.count_only;
     request.tier = tier;
     request.ends_at_lock = ends_at_lock;
+    request.heeds_adds = is_exact;
     request.snapshot = snapshot;
     request.heeds_fences = true;
     request.fence_token = query.fence_token;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
-    if (adds.has_met_one() && !is_settled(reader, awaited->first, *page, tier)) {
-      return locked_meanwhile();
-    }
     // A restore may have begun while this read was waiting.
     if (reader.descriptor().restore.closes_span(query.start, query.end))
       return closed_keys_status();
@@ -375,7 +357,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
                takes_turn = is_exact && ends_at_lock, fetch = std::move(fetch),
                effort = cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
                done = std::move(done)](const host::ReadPermit& permit) mutable {
-    if (permit.status && takes_turn && has_adds(permit, {awaited->first})) {
+    if (permit.status && takes_turn && has_adds(permit, awaited->first)) {
       return read_in_turn(account, group, selectors_of({{awaited->first}}), effort,
                           std::move(fetch), std::move(done));
     }

@@ -29,10 +29,6 @@ inline Position position_of(GroupId group, const host::ReadPermit& permit) {
   return {permit.term, LogIndex(revision_of(group, permit).value), permit.leader.node()};
 }
 
-/// For a read that has met a lock which it did not expect. The router retries it, as it does when
-/// keys have moved.
-inline Status locked_meanwhile() { return {StatusCode::kConflict, "a key was locked meanwhile"}; }
-
 template <class T>
 void NodeService::refuse_moved(GroupId range, const Position& position,
                                Callback<void(Reply<T>)> done) {

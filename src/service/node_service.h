@@ -227,7 +227,7 @@ class NodeService final : public Service, RangeHistory, PartReader {
                    Callback<void(Reply<T>)> done);
   /// Any thread.
   Result<ReadAnswer> fetch_key(const Account& account, GroupId group, std::string_view key,
-                               uint64_t snapshot, const kv::KvReader& reader,
+                               uint64_t snapshot, bool is_exact, const kv::KvReader& reader,
                                kv::ReadTier tier) const;
   /// Reports a read to the meter of this thread, and to the statistics of a range. Any thread.
   void count_read(GroupId group, std::string_view key, size_t bytes) const;

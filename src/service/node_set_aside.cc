@@ -66,8 +66,9 @@ void NodeAdministration::list_set_aside(const Caller& caller, NodeId node, std::
 void NodeAdministration::read_set_aside(const Caller& caller, NodeId node, std::string id,
                                         Task wake, Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = check_copy_access(context_, caller, node)) return done({*refused});
-  if (Refusal refused = check_backup_limit()) return done({*refused});
-  auto send = [this, place = backups_, wake = std::move(wake),
+  std::shared_ptr<const void> taken = backups_.take_shared(caller.account);
+  if (taken == nullptr) return done({too_many_backups()});
+  auto send = [this, place = std::move(taken), wake = std::move(wake),
                done = std::move(done)](Result<cluster::SetAsideStore::Opened> opened) mutable {
     if (!opened) return done({copy_error(opened.status())});
     const cluster::SetAsideCopy& copy = opened->copy;

@@ -8,7 +8,8 @@ namespace multiraft::service {
 
 inline host::Patience patience_of(const admission::Account& account) {
   return {account.due().value_or(host::Patience::kNever),
-          account.leader_wait_ns().value_or(host::Patience::kForever), /*may_forward=*/true};
+          account.leader_wait_ns().value_or(host::Patience::kForever), /*may_forward=*/true,
+          account.tenant().id()};
 }
 
 /// Like a local read. But if the replica knows no leader and the client has limited its wait for

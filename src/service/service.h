@@ -76,6 +76,9 @@ inline constexpr std::string_view kNoLeader = "no_leader";
 /// With kUnavailable: the replica here cannot serve the request, but Error::members may. Nothing
 /// was applied. Clients do not see this reason.
 inline constexpr std::string_view kWeakReplica = "weak_replica";
+/// With kUnavailable: a key is locked by a transaction whose home is unreachable, so no other
+/// member can serve the request either. Nothing was applied. Clients do not see this reason.
+inline constexpr std::string_view kStuckLock = "stuck_lock";
 
 /// With kNotFound: the snapshot has expired, was released, or was dropped to free its space.
 inline constexpr std::string_view kSnapshotExpired = "snapshot_expired";

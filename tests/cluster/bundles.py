@@ -6,6 +6,8 @@ import json
 from typing import Any
 
 TYPE = "application/vnd.multiraft.bundle"
+# The query of a read that waits for five seconds, because no range reaches this revision.
+WAITING_READ = f"?consistency=local&min_index={1 << 62}"
 
 
 @dataclasses.dataclass

@@ -1,9 +1,13 @@
 #pragma once
 // Limits how many requests wait in a worker and in each of its groups. The decision is made when a
-// request arrives; a request that was admitted is never refused later for lack of space.
+// request arrives; a request that was admitted is never refused later for lack of space. Each limit
+// has a reserve for modest tenants (admission/divided_limit.h).
+
+#include <absl/container/flat_hash_map.h>
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -38,6 +42,7 @@ struct Load {
 
 struct WorkerLoad : Load {
   Counter published_write_bytes;  ///< A copy of `write_bytes` that other threads may read.
+  absl::flat_hash_map<uint64_t, Load> by_tenant;  ///< Only those with waiting requests.
 };
 
 /// Counts the waiting requests of one worker. On the worker's thread only.
@@ -54,7 +59,9 @@ class Admission {
 
    private:
     friend class Admission;
-    std::array<Load*, 2> loads() { return {&own_, all_.get()}; }
+    std::array<Load*, 3> loads(uint64_t tenant) {
+      return {&own_, all_.get(), &all_->by_tenant[tenant]};
+    }
 
     std::shared_ptr<WorkerLoad> all_;
     Load own_;
@@ -70,10 +77,11 @@ class Admission {
 
    private:
     friend class Admission;
-    Ticket(std::shared_ptr<Account> account, Load part);
+    Ticket(std::shared_ptr<Account> account, uint64_t tenant, Load part);
     void release();
 
     std::shared_ptr<Account> account_;
+    uint64_t tenant_ = 0;
     Load part_;
   };
 
@@ -84,8 +92,9 @@ class Admission {
 
   std::shared_ptr<Account> open_account() const;
   /// kOverloaded: the message names the limit. If nothing waits, any single write is admitted.
-  Result<Ticket> admit_write(const std::shared_ptr<Account>& account, size_t bytes) const;
-  Result<Ticket> admit_read(const std::shared_ptr<Account>& account) const;
+  Result<Ticket> admit_write(const std::shared_ptr<Account>& account, size_t bytes,
+                             uint64_t tenant = 0) const;
+  Result<Ticket> admit_read(const std::shared_ptr<Account>& account, uint64_t tenant = 0) const;
   /// Records how many bytes this group, which leads, has proposed but not committed.
   void note_uncommitted(Account& account, size_t bytes) const;
   /// How many bytes of writes the group may propose now. If everything is committed, one write of
@@ -98,6 +107,8 @@ class Admission {
   uint64_t write_bytes() const { return all_->published_write_bytes.value(); }
 
  private:
+  Load load_of(uint64_t tenant) const;
+
   const AdmissionLimits limits_;
   std::shared_ptr<WorkerLoad> all_;
   raft::SharedWindow window_;

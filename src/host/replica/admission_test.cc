@@ -117,5 +117,20 @@ TEST_F(AdmissionTest, ATicket_OutlivesItsGroup) {
   EXPECT_EQ(admission_.load().write_bytes, 0u);
 }
 
+TEST_F(AdmissionTest, GroupThatOneTenantHasFilled_AdmitsAModestOne) {
+  while (read(0)) {
+  }
+  while (write(0)) {
+  }
+  constexpr uint64_t kQuiet = 7;
+  for (int round = 0; round < 2; ++round) {
+    const auto first_read = admission_.admit_read(accounts_[0], kQuiet);
+    const auto first_write = admission_.admit_write(accounts_[0], 1, kQuiet);
+    EXPECT_TRUE(first_read.is_ok());
+    EXPECT_TRUE(first_write.is_ok());
+    EXPECT_FALSE(admission_.admit_read(accounts_[0], kQuiet).is_ok());
+  }
+}
+
 }  // namespace
 }  // namespace multiraft::host

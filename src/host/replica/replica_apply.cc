@@ -224,7 +224,7 @@ void Replica::read(ReadMode mode, PendingRead read) {
     return;
   }
   if (read.patience.may_forward && is_behind()) return fail_read(std::move(read), behind_status());
-  auto ticket = services_.admission().admit_read(account_);
+  auto ticket = services_.admission().admit_read(account_, read.patience.tenant);
   if (!ticket) return fail_read(std::move(read), ticket.status());
   read.ticket = std::move(*ticket);
   // Without a lease, as in group 0, the core confirms by a round of messages.

@@ -18,7 +18,8 @@ void Replica::write(PendingWrite write) {
   if (const Status admitted = admit_backlog(); !admitted && !is_vital(write)) {
     return write.done(WriteResult::failure(admitted));
   }
-  auto ticket = services_.admission().admit_write(account_, write.command.size());
+  auto ticket =
+      services_.admission().admit_write(account_, write.command.size(), write.patience.tenant);
   if (!ticket) return write.done(WriteResult::failure(ticket.status()));
   write.ticket = std::move(*ticket);
   expire_impatient_at(gives_up_at(write.patience));

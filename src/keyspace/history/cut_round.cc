@@ -12,8 +12,9 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// How long a node may take besides the wait that the request allows.
-constexpr int64_t kCutRoundTripNs = env::kSecond;
+/// How long a nearby node may take besides the wait that the request allows, and for each range.
+constexpr int64_t kCutResponseNs = env::kSecond;
+constexpr int64_t kCutResponseNsPerRange = 100'000;
 constexpr size_t kRangesListedAtOnce = 64;
 
 class Gathering {
@@ -115,9 +116,13 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
     return ranges.is_stopped() || (is_here ? here == nullptr : ranges.peers.is_silent(each.first));
   });
   const auto all = std::make_shared<Gathering>(nodes.size(), std::move(is_enough), std::move(done));
+  int64_t ranges_max = 0;
+  for (const auto& node : nodes)
+    ranges_max = std::max<int64_t>(ranges_max, std::ssize(node.second));
+  const int64_t timeout_ns = request.hold_ns + kCutResponseNs + ranges_max * kCutResponseNsPerRange;
   // This also ends the round if the router stops, or another worker of this node hangs.
-  const int64_t timeout_ns = request.hold_ns + kCutRoundTripNs;
-  ranges.later(nodes.empty() ? 0 : timeout_ns, [all] { all->end(); });
+  ranges.later(nodes.empty() ? 0 : ranges.peers.time_limit_ns(timeout_ns, 2),
+               [all] { all->end(); });
   for (auto& node : nodes) {
     service::CutRequest part = request;
     part.ranges = std::move(node.second);

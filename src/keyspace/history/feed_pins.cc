@@ -131,7 +131,7 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
   const WatchPosition position_;
   Router::Done<FeedAdvance> done_;
   FeedAdvance advance_;
-  Retry retry_{kAcknowledgementPatienceNs};
+  Retry retry_{ranges_.peers.time_limit_ns(kAcknowledgementPatienceNs, 4)};
 };
 
 }  // namespace

@@ -16,9 +16,6 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// Each may hold a page from every node.
-constexpr size_t kListingsMax = 4;
-
 class SnapshotFinder : public std::enable_shared_from_this<SnapshotFinder> {
  public:
   SnapshotFinder(RangeCaller& ranges, const Caller& caller, SnapshotId id,
@@ -129,18 +126,19 @@ void Snapshots::list(const Caller& caller, uint64_t from, size_t limit,
   const auth::Role role =
       service::is_backup_user(caller) ? auth::Role::kBackup : auth::Role::kMonitor;
   if (auto refused = service::authorize(caller, role)) return done({{*refused}});
-  if (listings_ >= kListingsMax) {
+  admission::Quota::Places place = lists_.take(caller.account);
+  if (!place) {
     return done({{service::Error{StatusCode::kOverloaded,
                                  "too many lists of snapshots are being made: try again"}}});
   }
-  ++listings_;
-  take_census(ranges_, {"", "", from},
-              [this, limit, done = std::move(done)](Census census) mutable {
-                --listings_;
-                const auto users = ranges_.service.administration().known_users();
-                done({{snapshot_page_of(std::move(census), limit, users.get(),
-                                        wall_time_of(ranges_.clock))}});
-              });
+  take_census(
+      ranges_, {"", "", from},
+      [this, limit, place = std::move(place), done = std::move(done)](Census census) mutable {
+        place = {};
+        const auto users = ranges_.service.administration().known_users();
+        done({{snapshot_page_of(std::move(census), limit, users.get(),
+                                wall_time_of(ranges_.clock))}});
+      });
 }
 
 }  // namespace multiraft::keyspace

@@ -12,6 +12,7 @@
 #include <tuple>
 #include <vector>
 
+#include "admission/quota.h"
 #include "keyspace/router.h"
 #include "keyspace/watch/watches.h"
 
@@ -100,7 +101,9 @@ class Snapshots {
   /// Snapshots of one subject are made in turn. Otherwise each of many could get the last pin of
   /// another range, and all would fail. A subject is listed while one of its snapshots is made.
   std::map<Subject, std::deque<Task>> turns_;
-  size_t listings_ = 0;
+  /// Each list may hold a page from every node.
+  static constexpr size_t kListsMax = 4;
+  admission::Quota lists_{kListsMax, admission::Resource::kRequests};
 };
 
 }  // namespace multiraft::keyspace

@@ -49,6 +49,11 @@ size_t Plan::memory_bytes() const {
   return 2 * bytes.size() + items * kItemBytes;
 }
 
+// The home may be reached through a follower, which asks its leader, which asks a majority.
+int64_t decide_overdue_ns(const RangeCaller& ranges) {
+  return ranges.peers.time_limit_ns(200 * env::kMillisecond, 3);
+}
+
 bool may_be_short(RangeCaller& ranges, const Plan& plan) {
   // Only an idempotency key recovers the response of a lost decide. One that this node made up
   // would displace those of clients.
@@ -60,13 +65,9 @@ bool may_be_short(RangeCaller& ranges, const Plan& plan) {
   if (!home) return false;
   const auto awaited = ranges.awaited_homes.find(home->id);
   if (awaited != ranges.awaited_homes.end() &&
-      ranges.clock.now() - awaited->second > kDecideOverdueNs)
+      ranges.clock.now() - awaited->second > decide_overdue_ns(ranges))
     return false;
-  const std::vector<service::MemberAddress> members = ranges.service.members_of(home->id);
-  const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
-    return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
-  });
-  return silent == 0 || 2 * silent < std::ssize(members);
+  return !is_majority_silent(ranges, home->id);
 }
 
 Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,

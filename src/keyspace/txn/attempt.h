@@ -39,7 +39,9 @@ struct Plan {
 
 /// Larger transactions gain little from saving two entries, and a conflict would waste more.
 inline constexpr size_t kShortBytesMax = limits::kMiB;
-inline constexpr int64_t kDecideOverdueNs = 200 * env::kMillisecond;
+
+/// How long a short attempt waits for a sign of its home's majority.
+int64_t decide_overdue_ns(const RangeCaller& ranges);
 
 /// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
 /// as long as the home has no majority, so it is not made if that is likely.

@@ -70,7 +70,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void start() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
     MR_ASSERT_MSG(attempt_ == nullptr, "the previous attempt was not released");
-    Transactions::Attempt running = shared_.start(ranges_.new_number());
+    Transactions::Attempt running = shared_.start(ranges_.new_number(), plan_->account);
     if (!running) {
       return fail({StatusCode::kOverloaded,
                    "this node coordinates too many transactions: try again after a moment"});
@@ -252,7 +252,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     home_ = Home::kAwaited;
     // The home has also had the time of the lock steps. That time is no measure of its distance,
     // because a step may have waited, so it must not prolong this wait.
-    ranges_.later(kDecideOverdueNs, [weak = weak_from_this()] {
+    ranges_.later(decide_overdue_ns(ranges_), [weak = weak_from_this()] {
       const auto self = weak.lock();
       if (!self || self->home_ != Home::kAwaited) return;
       self->ranges_.awaited_homes.try_emplace(self->home_range(), self->asked_home_at_);

@@ -1,5 +1,6 @@
 #include "keyspace/txn/ending.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -103,6 +104,14 @@ void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done d
   try_delivery(
       std::make_shared<Delivery>(Delivery{ranges, std::string(step.key()), kv::encode_step(step),
                                           Retry(ranges.options.patience_ns), std::move(done)}));
+}
+
+bool is_majority_silent(const RangeCaller& ranges, GroupId range) {
+  const std::vector<service::MemberAddress> members = ranges.service.members_of(range);
+  const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
+    return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
+  });
+  return silent > 0 && 2 * silent >= std::ssize(members);
 }
 
 bool leaves_doubt(const service::Error& error) {

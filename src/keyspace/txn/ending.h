@@ -17,6 +17,9 @@ void send_step(RangeCaller& ranges, const admission::Account& account, std::stri
 /// step is background work, because it frees locks whether or not a client still waits.
 void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done done);
 
+/// True if this node hears from too few members of the range for a majority.
+bool is_majority_silent(const RangeCaller& ranges, GroupId range);
+
 /// True if the step that got this error may have been applied.
 bool leaves_doubt(const service::Error& error);
 

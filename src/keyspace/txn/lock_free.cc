@@ -107,9 +107,12 @@ void look_for_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& pl
 
 void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
                    Callback<void(uint64_t)> done) {
-  constexpr uint32_t kAttemptMs = 500;
+  // The reservation must last until the next attempt has brought its step.
+  const auto attempt_ms = static_cast<uint32_t>(
+      std::min<int64_t>(ranges.peers.time_limit_ns(500 * env::kMillisecond, 4) / env::kMillisecond,
+                        service::Reservation::kHoldMsMax));
   const service::Reservation turn{
-      1 + ranges.new_number() % service::Reservation::kIdMax, kAttemptMs,
+      1 + ranges.new_number() % service::Reservation::kIdMax, attempt_ms,
       static_cast<uint32_t>((ranges.clock.now() - plan.asked) / env::kMillisecond)};
   ReadOrder order{plan.account, {}, ReadOrder::Goal::kRecent, turn};
   for (const kv::Claim& claim : plan.claims) {

@@ -12,6 +12,12 @@
 #include "keyspace/txn/questions.h"
 
 namespace multiraft::keyspace {
+namespace {
+
+/// A healthy transaction keeps a lock for up to this many round trips.
+constexpr int kLockRoundTrips = 5;
+
+}  // namespace
 
 Sweeper::Sweeper(RangeCaller& ranges) : ranges_(ranges) {
   MR_ASSERT(ranges_.options.transactions != nullptr);
@@ -28,10 +34,12 @@ void Sweeper::look() {
   ranges_.after(kLookNs, if_alive(lifetime_, [this] { look(); }));
   // Followers track the age of locks too, so that a new leader can act without waiting again.
   for (auto& entry : seen_) entry.second.is_present = false;
-  for (const auto& table : ranges_.options.transactions->tables().busy()) {
+  const auto tables = ranges_.options.transactions->tables().busy();
+  for (const auto& table : tables) {
     table->inspect([&](const kv::TxnRows& rows) { note_rows(table->group(), rows); });
   }
   std::erase_if(seen_, [](const auto& entry) { return !entry.second.is_present; });
+  mark_stuck(tables);
   left_to_pass_ = seen_.size();
   examine_due();
 }
@@ -61,6 +69,39 @@ void Sweeper::note_rows(GroupId range, const kv::TxnRows& rows) {
     note(range, {start, fence.revision}).is_fence = true;
 }
 
+int64_t Sweeper::suspect_ns() const {
+  return ranges_.peers.time_limit_ns(kSuspectNs, kLockRoundTrips);
+}
+
+// An abort fails only after seconds, and few are under way at a time. So one failure counts for all
+// old transactions of that home, and so does a silent majority. The marks are made again each time,
+// which ends them as soon as the home is back.
+void Sweeper::mark_stuck(const std::vector<std::shared_ptr<kv::TxnTable>>& tables) {
+  const env::MonotonicTime suspected_since = ranges_.clock.now() + -suspect_ns();
+  std::vector<std::pair<const Name*, GroupId>> suspects;
+  std::map<GroupId, bool> is_unreachable;
+  for (const auto& [name, seen] : seen_) {
+    if (seen.locks.empty() || seen.since > suspected_since) continue;
+    const std::optional<service::KeyRange> home = ranges_.service.ranges().find(name.second.home);
+    if (!home) continue;
+    suspects.emplace_back(&name, home->id);
+    const auto [known, is_new] = is_unreachable.try_emplace(home->id, false);
+    if (seen.has_failed_abort || (is_new && is_majority_silent(ranges_, home->id))) {
+      known->second = true;
+    }
+  }
+  std::map<GroupId, std::map<kv::TxnId, GroupId>> stuck;
+  for (const auto& [name, home] : suspects) {
+    if (is_unreachable.at(home)) stuck[name->first].emplace(name->second, home);
+  }
+  for (const auto& table : tables) table->set_stuck(std::move(stuck[table->group()]));
+}
+
+void Sweeper::note_abort(const Name& name, bool has_failed) {
+  const auto found = seen_.find(name);
+  if (found != seen_.end()) found->second.has_failed_abort = has_failed;
+}
+
 void Sweeper::examine_due() {
   // An examination may end during the call. The loop then continues, so the stack does not grow.
   if (std::exchange(is_examining_, true)) return;
@@ -72,7 +113,7 @@ void Sweeper::examine_due() {
     auto& [name, seen] = *next;
     cursor_ = name;
     const int64_t age_ns = now - seen.since;
-    if (age_ns < (seen.is_fence ? kFenceNs : kSuspectNs) || now < seen.next_examination) continue;
+    if (age_ns < (seen.is_fence ? kFenceNs : suspect_ns()) || now < seen.next_examination) continue;
     if (!under_way_.insert(name).second) continue;
     seen.next_examination = now + std::min(age_ns / 8, kPauseMaxNs);
     examine(name, seen);
@@ -86,14 +127,15 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
     under_way_.erase(name);
     examine_due();
   });
-  auto act = [this, id = name.second, seen,
+  auto act = [this, name, seen,
               done = std::move(done)](const service::Reply<service::GroupInfo>& group) mutable {
     if (!group.is_ok() || !group.value().leader) return done();
     // Leaving the work to the leader only avoids duplicates. It is safe for several nodes to sweep.
     // A fence concerns no other range, so its leader can always lift it.
     const bool is_leader = group.value().leader == ranges_.service.node();
     if (!is_leader) {
-      if (seen.is_fence || ranges_.clock.now() - seen.since < kFollowerNs) return done();
+      const int64_t follower_ns = ranges_.peers.time_limit_ns(kFollowerNs, 2 * kLockRoundTrips);
+      if (seen.is_fence || ranges_.clock.now() - seen.since < follower_ns) return done();
       if (as_follower_ >= kAtOnce / 2) return done();
       MR_COVERAGE("follower examines an old transaction");
       ++as_follower_;
@@ -102,19 +144,20 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
         then();
       });
     }
-    sweep(id, std::move(seen), is_leader, std::move(done));
+    sweep(name, std::move(seen), is_leader, std::move(done));
   };
   ranges_.service.group_info(name.first, if_alive(lifetime_, std::move(act)));
 }
 
-void Sweeper::sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done) {
+void Sweeper::sweep(const Name& name, Seen seen, bool is_leader, Task done) {
   // Only the backup of an earlier release has set a fence, and that backup has ended.
   if (seen.is_fence) {
-    return deliver_step(ranges_, {.kind = kv::Step::Kind::kUncut, .id = id},
+    return deliver_step(ranges_, {.kind = kv::Step::Kind::kUncut, .id = name.second},
                         [done = std::move(done)](const RangeReply&) mutable { done(); });
   }
-  auto end = [this, id, is_leader, node = seen.coordinator.node, locks = std::move(seen.locks),
+  auto end = [this, name, is_leader, node = seen.coordinator.node, locks = std::move(seen.locks),
               done = std::move(done)](bool is_running) mutable {
+    if (is_running) note_abort(name, /*has_failed=*/false);
     if (is_running) return done();
     MR_COVERAGE("sweeper ends a transaction");
     ++ranges_.options.transactions->swept;
@@ -124,7 +167,11 @@ void Sweeper::sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done) {
     }
     // The coordinator may be alive and only unreachable. That is safe, because the log of the home
     // range orders this abort and its commit, and settle() follows whichever came first.
-    settle(ranges_, id, std::move(locks), nullptr, std::move(done));
+    auto found = if_alive(lifetime_, [this, name](const RangeReply& reply) {
+      note_abort(name, !reply.is_ok() && (reply.error().code == StatusCode::kUnavailable ||
+                                          reply.error().code == StatusCode::kUnknownOutcome));
+    });
+    settle(ranges_, name.second, std::move(locks), std::move(found), std::move(done));
   };
   if (ranges_.clock.now() - seen.since >= kOverdueNs) return end(false);
   ask_if_running(ranges_, seen.coordinator, if_alive(lifetime_, std::move(end)));

@@ -1,7 +1,9 @@
 #pragma once
-// Ends the transactions whose coordinators are gone, and lifts the fences of earlier releases.
+// Ends the transactions whose coordinators are gone, and lifts the fences of earlier releases. It
+// also marks the transactions that cannot be ended as stuck, so that nobody waits for their locks.
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -21,7 +23,8 @@ namespace multiraft::keyspace {
 class Sweeper {
  public:
   static constexpr int64_t kLookNs = 250 * env::kMillisecond;
-  /// From this age on it asks the coordinator whether it still works on the transaction.
+  /// From this age on it asks the coordinator whether it still works on the transaction. Like
+  /// the next age, it grows with the distance between the nodes.
   static constexpr int64_t kSuspectNs = 500 * env::kMillisecond;
   /// From this age on followers act too. If the leaders of two ranges lose their link, both keep
   /// their majorities, and only a follower may still reach both.
@@ -45,6 +48,7 @@ class Sweeper {
     env::MonotonicTime next_examination{};
     bool is_present = true;
     bool is_fence = false;
+    bool has_failed_abort = false;  ///< Its home has not responded to the last abort.
     kv::Coordinator coordinator{};
     std::vector<kv::TxnPart> locks{};
   };
@@ -52,9 +56,12 @@ class Sweeper {
   void look();
   Seen& note(GroupId range, const kv::TxnId& id);
   void note_rows(GroupId range, const kv::TxnRows& rows);
+  int64_t suspect_ns() const;
+  void mark_stuck(const std::vector<std::shared_ptr<kv::TxnTable>>& tables);
+  void note_abort(const Name& name, bool has_failed);
   void examine_due();
   void examine(const Name& name, const Seen& seen);
-  void sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done);
+  void sweep(const Name& name, Seen seen, bool is_leader, Task done);
 
   RangeCaller& ranges_;
   std::map<Name, Seen> seen_;

@@ -1,27 +1,29 @@
 #include "keyspace/txn/transactions.h"
 
 #include <algorithm>
-
-#include "base/small_limits.h"
+#include <utility>
 
 namespace multiraft::keyspace {
 
-Transactions::Attempt Transactions::start(uint64_t number) { return add(number, true); }
-Transactions::Attempt Transactions::prolong(uint64_t number) { return add(number, false); }
+Transactions::Attempt Transactions::start(uint64_t number, const admission::Account& account) {
+  admission::Quota::Places place = attempts_.take(account);
+  return place ? add(number, std::move(place)) : nullptr;
+}
 
-Transactions::Attempt Transactions::add(uint64_t number, bool counts) {
+Transactions::Attempt Transactions::prolong(uint64_t number) { return add(number, {}); }
+
+Transactions::Attempt Transactions::add(uint64_t number, admission::Quota::Places place) {
   {
     const MutexLock lock(running_->mutex);
-    if (counts && running_->counted >= limit_of("attempts", kAttemptsMax, 2)) return nullptr;
     running_->numbers.insert(number);
-    running_->counted += counts ? 1 : 0;
   }
-  return {new uint64_t(number), [running = running_, counts](const uint64_t* ended) {
-            const std::unique_ptr<const uint64_t> owned(ended);
-            const MutexLock lock(running->mutex);
-            running->numbers.erase(running->numbers.find(*owned));
-            running->counted -= counts ? 1 : 0;
-          }};
+  auto end = [running = running_, place = std::move(place)](const uint64_t* ended) mutable {
+    const std::unique_ptr<const uint64_t> owned(ended);
+    place = {};
+    const MutexLock lock(running->mutex);
+    running->numbers.erase(running->numbers.find(*owned));
+  };
+  return {new uint64_t(number), std::move(end)};
 }
 
 bool Transactions::is_running(uint64_t number) const {

@@ -9,7 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "admission/quota.h"
 #include "base/mutex.h"
+#include "base/small_limits.h"
 #include "env/clock.h"
 #include "kv/txn/txn_table.h"
 
@@ -40,8 +42,8 @@ class Transactions {
 
   /// To be given to the engine.
   kv::TxnTables& tables() { return tables_; }
-  /// `number` must be random. Null if too many are running.
-  Attempt start(uint64_t number);
+  /// `number` must be random. Null if too many are running for this tenant to start one.
+  Attempt start(uint64_t number, const admission::Account& account);
   /// Keeps an attempt running without counting it, while only its record is left.
   Attempt prolong(uint64_t number);
   bool is_running(uint64_t number) const;
@@ -64,10 +66,10 @@ class Transactions {
   struct Running {
     Mutex mutex;
     std::multiset<uint64_t> numbers MR_GUARDED_BY(mutex);
-    size_t counted MR_GUARDED_BY(mutex) = 0;
   };
-  Attempt add(uint64_t number, bool counts);
+  Attempt add(uint64_t number, admission::Quota::Places place);
 
+  admission::Quota attempts_{limit_of("attempts", kAttemptsMax, 2), admission::Resource::kRequests};
   kv::TxnTables tables_;
   std::atomic<uint64_t> ticket_lead_us_{0};
   mutable Mutex mutex_;

@@ -73,7 +73,7 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
       batch.checkpoint = delivering().target.time;
       batch.is_idle = !std::exchange(state.is_wanted, false);
       end_target();
-    } else if (now - delivering().advanced_at > kTargetPatienceNs) {
+    } else if (now - delivering().advanced_at > hub_->peers.time_limit_ns(kTargetPatienceNs, 4)) {
       MR_COVERAGE("checkpoint: a part does not reach its target");
       end_target();
     }
@@ -134,7 +134,7 @@ void MergedWatch::cut_failed(const service::Error& error) {
   if (!state.plan->needs_other_node) return;
   // Followers keep delivering the changes, so nothing else would end a stream without checkpoints.
   if (!state.out_of_reach_since) state.out_of_reach_since = now;
-  if (now - *state.out_of_reach_since >= kOutOfReachNs) fail(error);
+  if (now - *state.out_of_reach_since >= hub_->peers.time_limit_ns(kOutOfReachNs, 2)) fail(error);
 }
 
 std::optional<RevisionRange> MergedWatch::target_of(PartAt at) const {

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/lifetime.h"
+#include "base/tagged_fields.h"
 #include "keyspace/watch/local_parts.h"
 #include "keyspace/watch/poll_messages.h"
 
@@ -19,14 +20,14 @@ Status session_has_ended() {
 
 class PollServer::Session {
  public:
-  Session(const WatchHub& hub, AnswerPacer& pacer, NodeId node,
+  Session(const WatchHub& hub, AnswerPacer& pacer, NodeId node, admission::Account account,
           std::shared_ptr<const MemoryCharge> charge, Task expire)
       : hub_(hub),
         pacer_(pacer),
         node_(node),
         charge_(std::move(charge)),
         expire_(std::move(expire)),
-        parts_(hub, Caller::forwarded_by_node(hub.accounts->for_peer()), [this] { look_soon(); }) {}
+        parts_(hub, Caller::forwarded_by_node(std::move(account)), [this] { look_soon(); }) {}
   ~Session() {
     if (!hub_.is_stopped) hub_.executor.cancel(timer_);
   }
@@ -97,7 +98,7 @@ class PollServer::Session {
     answer(CallPayload(encoded));
     if (encoded.size() >= AnswerPacer::kPacedBytesMin) {
       unconfirmed_ = encoded;
-      set_timer(kReceiptNs, [this] {
+      set_timer(hub_.peers.time_limit_ns(kReceiptNs, 1), [this] {
         unconfirmed_ = {};
         expire_later();
       });
@@ -143,15 +144,21 @@ PollServer::~PollServer() = default;
 
 void PollServer::serve(NodeId from, const CallPayload& request, Done done) {
   std::optional<Poll> poll = decode_poll(request.body.view());
-  if (!poll) return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
+  std::string tenant;
+  if (!poll || !read_tagged(request.tags, CallTag::kWatchTenant, tenant) ||
+      tenant.size() > admission::Tenant::kNameBytesMax) {
+    return done(Status(StatusCode::kInvalidArgument, "the poll of a watch is malformed"));
+  }
   const uint64_t id = poll->session;
   if (poll->sequence == 1 && !sessions_.contains(id) && !hub_.is_stopped) {
-    auto charge = charge_part(hub_.accounts->for_peer(), 0);
+    const admission::Account account = hub_.accounts->for_peer({}, tenant);
+    auto charge = charge_part(account, 0);
     if (!charge) return done(Status(StatusCode::kOverloaded, "there is no memory for a watch"));
-    sessions_[id] = std::make_unique<Session>(hub_, pacer_, from, std::move(charge), [this, id] {
-      MR_COVERAGE("watch: session expires");
-      sessions_.erase(id);
-    });
+    sessions_[id] =
+        std::make_unique<Session>(hub_, pacer_, from, account, std::move(charge), [this, id] {
+          MR_COVERAGE("watch: session expires");
+          sessions_.erase(id);
+        });
   }
   if (const auto found = sessions_.find(id); found != sessions_.end()) {
     // A poll only carries changes to the set of parts, so after a lost one the two nodes would

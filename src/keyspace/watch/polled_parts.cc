@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
+#include "base/tagged_fields.h"
 #include "keyspace/watch/poll_messages.h"
 #include "keyspace/watch/poll_server.h"
 
@@ -80,7 +81,9 @@ void PolledParts::poll(size_t bytes_max) {
        added_.pop_front()) {
     poll.added.push_back(std::move(added_.front()));
   }
-  hub_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
+  CallPayload request(encode_poll(poll));
+  if (sent_ == 1) request.tags = with_tagged({}, CallTag::kWatchTenant, tenant_);
+  hub_.peers.ask(node_, std::move(request), kPollTimeoutNs,
                  if_alive(lifetime_, [this, sequence = sent_](Result<CallPayload> answer) {
                    // If the only poll was refused, the other node has no session to end.
                    if (sent_ == 1 && is_refused_poll(answer)) sent_ = 0;

@@ -19,8 +19,12 @@ namespace multiraft::keyspace {
 /// its parts again at their positions.
 class PolledParts final : public PartSource {
  public:
-  PolledParts(WatchHub& hub, NodeId node, uint64_t session, Task wake)
-      : hub_(hub), node_(node), session_(session), wake_(std::move(wake)) {}
+  PolledParts(WatchHub& hub, NodeId node, uint64_t session, std::string tenant, Task wake)
+      : hub_(hub),
+        node_(node),
+        session_(session),
+        tenant_(std::move(tenant)),
+        wake_(std::move(wake)) {}
   ~PolledParts() override;
 
   void add(PartRequest part) override { added_.push_back(std::move(part)); }
@@ -36,6 +40,7 @@ class PolledParts final : public PartSource {
   WatchHub& hub_;
   const NodeId node_;
   const uint64_t session_;
+  const std::string tenant_;  ///< As the other node names it.
   Task wake_;
   std::deque<PartRequest> added_;  ///< Not sent yet, like `removed_`.
   std::vector<PartId> removed_;

@@ -28,7 +28,9 @@ std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
   }
   users_[member.node][watch.number()] = &watch;
   if (!will_look_) look_for_silence();
-  return std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(wake));
+  std::string tenant(accounts->name_for_peer(watch.caller().account));
+  return std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(tenant),
+                                       std::move(wake));
 }
 
 void WatchHub::release(const MergedWatch& watch, NodeId node) {

@@ -119,6 +119,17 @@ TxnRows RowMaps::transactions() const {
 
 Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) const {
   const MutexLock lock(mutex);
+  return find_value(key);
+}
+
+Result<std::optional<KvValue>> MemoryState::get_between_adds(std::string_view key, ReadTier) const {
+  const MutexLock lock(mutex);
+  Result<std::optional<KvValue>> value = find_value(key);
+  if (value && locks->has_had_adds() && locks->has_adds(key, [] {})) return locked_adds_status();
+  return value;
+}
+
+Result<std::optional<KvValue>> MemoryState::find_value(std::string_view key) const {
   if (closed) return closed_status();
   if (valid_key(key) && !position.descriptor.owns(key)) return not_owned_status(group);
   MR_RETURN_IF_ERROR(fenced_status(position.descriptor.fences.blocking_read(key)));
@@ -137,6 +148,7 @@ Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
   MR_RETURN_IF_ERROR(whole.check_fences(position.descriptor.fences));
   const PageBeforeLock part(whole,
                             locks->first_change(whole.start, whole.end, whole.reverse, [] {}));
+  MR_RETURN_IF_ERROR(part.check_adds());
   const ScanRequest& request = part.request();
   const CowMap& map = rows.of(Space::kData);
   const CowMap::Iterator begin = map.lower_bound(request.start);

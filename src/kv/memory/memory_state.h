@@ -69,6 +69,8 @@ class MemoryState final : public KvReader {
     return position.descriptor;
   }
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier) const override;
+  Result<std::optional<KvValue>> get_between_adds(std::string_view key, ReadTier) const override;
+  Result<std::optional<KvValue>> find_value(std::string_view key) const MR_REQUIRES(mutex);
   Result<ScanPage> scan(const ScanRequest& request) const override;
   Result<std::optional<KvValue>> get_at(uint64_t snapshot, std::string_view key,
                                         ReadTier tier) const override;

@@ -74,6 +74,8 @@ class RocksState final : public KvReader {
 
   RangeDescriptor descriptor() const override { return *committed_descriptor(); }
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier tier) const override;
+  Result<std::optional<KvValue>> get_between_adds(std::string_view key,
+                                                  ReadTier tier) const override;
   Result<ScanPage> scan(const ScanRequest& request) const override;
   Result<std::optional<KvValue>> get_at(uint64_t snapshot, std::string_view key,
                                         ReadTier tier) const override;

@@ -268,6 +268,23 @@ Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier ti
   return read_value(*this, tablet_of_row(view.at(), Space::kData, key), key, view.options(tier));
 }
 
+Result<std::optional<KvValue>> RocksState::get_between_adds(std::string_view key,
+                                                            ReadTier tier) const {
+  if (!valid_key(key)) return std::optional<KvValue>();
+  // A view costs more than the read itself, and most ranges never have an add.
+  if (!locks->has_had_adds()) {
+    Result<std::optional<KvValue>> value = get(key, tier);
+    if (!locks->has_had_adds()) return value;
+  }
+  std::optional<RocksView> taken;
+  const bool has_adds = locks->has_adds(key, [&] { taken.emplace(*this); });
+  RocksView& view = *taken;
+  MR_RETURN_IF_ERROR(view.open(tier));
+  MR_RETURN_IF_ERROR(check_readable(group, view.at().position.descriptor, key));
+  if (has_adds) return locked_adds_status();
+  return read_value(*this, tablet_of_row(view.at(), Space::kData, key), key, view.options(tier));
+}
+
 Result<ScanPage> RocksState::scan(const ScanRequest& whole) const {
   if (whole.snapshot != 0) return scan_snapshot(whole);
   if (whole.tier == ReadTier::kCached && scans_for_the_pool > 0) {
@@ -284,6 +301,7 @@ Result<ScanPage> RocksState::scan(const ScanRequest& whole) const {
     return not_owned_status(group);
   }
   MR_RETURN_IF_ERROR(whole.check_fences(view.at().position.descriptor.fences));
+  MR_RETURN_IF_ERROR(part.check_adds());
   std::vector<StatePosition> extents = extents_of(view.at());
   if (request.reverse) std::reverse(extents.begin(), extents.end());
   SpanScanner scanner(*this, view, request);

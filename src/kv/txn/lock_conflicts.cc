@@ -40,7 +40,7 @@ Result<bool> has_room_for_adds(RowStore& rows, const Transaction& transaction,
 Result<bool> meets_lock(RowStore& rows, const Transaction& transaction) {
   const TxnTable& table = *rows.transactions();
   if (is_any_locked(table, transaction, /*shares=*/true)) return true;
-  if (table.empty() || table.add_epoch() == 0) return false;
+  if (table.empty() || !table.has_had_adds()) return false;
   // A locked add must not fail after its commit, so no other add may use up its room.
   for (const Claim& claim : key_claims_of(transaction)) {
     if (claim.mode != LockMode::kAdd || !table.adds_of(claim.start)) continue;

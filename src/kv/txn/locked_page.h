@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "kv/kv_engine.h"
-#include "kv/txn/step.h"
+#include "kv/txn/txn_table.h"
 
 namespace multiraft::kv {
 
@@ -16,22 +16,22 @@ namespace multiraft::kv {
 class PageBeforeLock {
  public:
   /// `locked` is the first such key in the direction of the request.
-  PageBeforeLock(const ScanRequest& request, const std::optional<std::string>& locked)
+  PageBeforeLock(const ScanRequest& request, const std::optional<ChangingKey>& locked)
       : request_(request) {
     if (!locked || !request.ends_at_lock) return;
-    const std::string behind = key_after(*locked);
-    if (request.reverse) {
-      border_ = behind == request.end ? *locked : behind;
-      if (*border_ == request.start) border_.reset();
-    } else {
-      border_ = *locked == request.start ? behind : *locked;
-      if (*border_ == request.end) border_.reset();
-    }
+    const std::string& key = locked->key;
+    const std::string behind = key_after(key);
+    const bool is_first = request.reverse ? behind == request.end : key == request.start;
+    meets_adds_ = is_first && locked->has_adds && request.heeds_adds;
+    border_ = is_first == request.reverse ? key : behind;
+    if (*border_ == (request.reverse ? request.start : request.end)) border_.reset();
     if (border_) (request.reverse ? request_.start : request_.end) = *border_;
   }
   PageBeforeLock(const PageBeforeLock&) = delete;
   PageBeforeLock& operator=(const PageBeforeLock&) = delete;
 
+  /// See ScanRequest::heeds_adds.
+  Status check_adds() const { return meets_adds_ ? locked_adds_status() : Status::ok(); }
   /// What is to be read.
   const ScanRequest& request() const { return request_; }
   ScanPage lead_on(ScanPage page) const {
@@ -42,6 +42,7 @@ class PageBeforeLock {
  private:
   ScanRequest request_;
   std::optional<std::string> border_;
+  bool meets_adds_ = false;
 };
 
 }  // namespace multiraft::kv

@@ -257,5 +257,27 @@ TEST(SpanCoverTest, RandomSpans_CoverWhatAListDoes) {
   EXPECT_TRUE(cover.empty());
 }
 
+TEST_P(SharedLocksTest, LockedAdds_StopOnlyTheReadsOfTheirOwnKey) {
+  for (const char* key : {"j", "k", "l"}) ranges_.run(key, encode_put(key, "1"));
+  const Locked added = lock(add_of("k", 1));
+  lock(put_of("l"));
+  const std::shared_ptr<const KvReader> reader = ranges_["k"].reader();
+  const auto scan = [&](std::string_view start, std::string_view end, bool reverse) {
+    return reader->scan(
+        {.start = start, .end = end, .reverse = reverse, .ends_at_lock = true, .heeds_adds = true});
+  };
+  for (const char* key : {"j", "l"}) {
+    EXPECT_EQ(reader->get_between_adds(key)->value().value.view(), "1");
+    EXPECT_EQ(scan(key, "z", false)->items.size(), 1U);
+    EXPECT_EQ(scan("d", key_after(key), true)->items.size(), 1U);
+  }
+  EXPECT_EQ(reader->get_between_adds("k").status().code(), StatusCode::kConflict);
+  EXPECT_EQ(scan("k", "z", false).status().code(), StatusCode::kConflict);
+  EXPECT_EQ(scan("d", key_after("k"), true).status().code(), StatusCode::kConflict);
+  EXPECT_TRUE(reader->scan({.start = "k", .ends_at_lock = true}).is_ok());
+  finish(added);
+  EXPECT_EQ(reader->get_between_adds("k")->value().value.view(), "2");
+}
+
 }  // namespace
 }  // namespace multiraft::kv

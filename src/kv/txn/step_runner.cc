@@ -62,7 +62,7 @@ size_t effect_bytes(const TxnTable& table, std::string_view command) {
 std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins,
                                        std::string_view command) {
   std::vector<std::string> keys;
-  if (pins.empty() && table.add_epoch() == 0) return keys;
+  if (pins.empty() && !table.has_had_adds()) return keys;
   const std::optional<Step> step = decode_step(command);
   if (!step) return keys;
   for (const TxnPart& part : step->decision.parts) {
@@ -136,7 +136,7 @@ Result<Outcome> StepRunner::lock() {
   const auto meets_adds = [&](const Claim& key) {
     return key.mode == LockMode::kWrite && table_.is_locked(key);
   };
-  if (!first && step_.shares && table_.add_epoch() > 0 && std::ranges::any_of(*keys, meets_adds)) {
+  if (!first && step_.shares && table_.has_had_adds() && std::ranges::any_of(*keys, meets_adds)) {
     return answer(ResultCode::kLocked);
   }
   // A retry that no fence has stopped gets the same response as the original, including its

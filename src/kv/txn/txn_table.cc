@@ -182,17 +182,22 @@ Revision TxnTable::newest_change(std::string_view start, std::string_view end) c
   return newest;
 }
 
-std::optional<std::string> TxnTable::first_change(std::string_view start, std::string_view end,
+std::optional<ChangingKey> TxnTable::first_change(std::string_view start, std::string_view end,
                                                   bool reverse,
                                                   absl::FunctionRef<void()> take_view) const {
   const MutexLock lock(mutex_);
   take_view();
   const std::string* first = nullptr;
-  for_each_change(start, end, [&](const std::string& key, Change) {
-    if (first == nullptr || (reverse ? key > *first : key < *first)) first = &key;
+  bool is_added_to = false;
+  for_each_change(start, end, [&](const std::string& key, Change change) {
+    if (first == nullptr || (reverse ? key > *first : key < *first)) {
+      first = &key;
+      is_added_to = false;
+    }
+    is_added_to = is_added_to || (change.mode == LockMode::kAdd && key == *first);
     return true;
   });
-  return first == nullptr ? std::nullopt : std::optional(*first);
+  return first == nullptr ? std::nullopt : std::optional(ChangingKey{*first, is_added_to});
 }
 
 bool TxnTable::changes_any(std::span<const Claim> claims,
@@ -223,10 +228,12 @@ bool TxnTable::changes_any(const Transaction& transaction,
   return changes_any(claims_of(transaction), take_view);
 }
 
-bool TxnTable::has_adds(std::string_view start, std::string_view end) const {
+bool TxnTable::has_adds(std::string_view key, absl::FunctionRef<void()> take_view) const {
   const MutexLock lock(mutex_);
+  take_view();
+  if (empty_) return false;
   bool found = false;
-  for_each_change(start, end, [&found](const std::string&, Change change) {
+  for_each_change(key, key_after(key), [&found](const std::string&, Change change) {
     found = found || change.mode == LockMode::kAdd;
     return !found;
   });
@@ -236,6 +243,52 @@ bool TxnTable::has_adds(std::string_view start, std::string_view end) const {
 void TxnTable::on_release(Task wake) {
   const MutexLock lock(mutex_);
   waiting_.push_back(std::move(wake));
+}
+
+// -- Stuck transactions.
+
+void TxnTable::set_stuck(std::map<TxnId, GroupId> homes) {
+  const MutexLock lock(mutex_);
+  stuck_.swap(homes);
+}
+
+std::optional<GroupId> TxnTable::home_if_stuck(const Holder& holder) const {
+  const auto found = stuck_.find(holder.id);
+  return found == stuck_.end() ? std::nullopt : std::optional(found->second);
+}
+
+std::optional<GroupId> TxnTable::stuck_home(std::span<const Claim> claims) const {
+  const MutexLock lock(mutex_);
+  if (stuck_.empty()) return std::nullopt;
+  for (const Claim& claim : claims) {
+    const std::string end = claim.behind();
+    // All locks of a key have the same mode, so the many adds of a counter need no visit.
+    for (auto [at, last] = entries_in(rows_.locks, {claim.start, end}); at != last; ++at) {
+      if (are_compatible(at->second.mode, claim.mode)) {
+        if (claim.is_span()) continue;
+        break;
+      }
+      if (const auto home = home_if_stuck(*at->second.holder)) return home;
+    }
+    if (!spanned_.first_in(claim.start, end)) continue;
+    for (auto at = rows_.spans.begin(); at != rows_.spans.end() && at->first < end; ++at) {
+      const SpanLock& span = at->second;
+      if (span.end <= claim.start || are_compatible(span.mode, claim.mode)) continue;
+      if (const auto home = home_if_stuck(*span.holder)) return home;
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<GroupId> TxnTable::stuck_home(std::string_view start, std::string_view end,
+                                            Revision through) const {
+  const MutexLock lock(mutex_);
+  if (stuck_.empty()) return std::nullopt;
+  for (auto [at, last] = entries_in(rows_.locks, {start, end}); at != last; ++at) {
+    if (!at->second.changes || at->second.revision > through) continue;
+    if (const auto home = home_if_stuck(*at->second.holder)) return home;
+  }
+  return std::nullopt;
 }
 
 // -- Changes.
@@ -250,7 +303,7 @@ void TxnTable::cover_spans(const TxnRows& rows) {
 void TxnTable::index(const TxnRows& rows) {
   cover_spans(rows);
   for (const auto& [key, added] : rows.locks) {
-    if (added.mode == LockMode::kAdd) ++add_epoch_;
+    if (added.mode == LockMode::kAdd) has_had_adds_ = true;
     // A step checks the table before it adds to it, and the ranges of a merge have no key in
     // common.
     const auto other = rows_.locks.find(key);
@@ -340,7 +393,7 @@ void TxnTable::drop_from(std::string_view key) {
 void TxnTable::expect(const TxnRows& rows) {
   const MutexLock lock(mutex_);
   for (const auto& [key, held] : rows.locks) {
-    if (held.mode == LockMode::kAdd) ++add_epoch_;
+    if (held.mode == LockMode::kAdd) has_had_adds_ = true;
     keep_visible(key, held);
   }
   if (!visible_.empty()) empty_ = false;
@@ -380,17 +433,18 @@ void TxnTable::settle() {
     const MutexLock lock(mutex_);
     visible_.clear();
     empty_ = rows_.empty();
+    if (empty_) stuck_.clear();  // The sweeper no longer looks at this table.
     if (std::exchange(has_released_, false)) woken.swap(waiting_);
   }
   // The callbacks run without the mutex, so that they cannot deadlock with this table.
   for (Task& wake : woken) wake();
 }
 
-std::vector<std::shared_ptr<const TxnTable>> TxnTables::busy() {
-  std::vector<std::shared_ptr<const TxnTable>> busy;
+std::vector<std::shared_ptr<TxnTable>> TxnTables::busy() {
+  std::vector<std::shared_ptr<TxnTable>> busy;
   const MutexLock lock(mutex_);
   std::erase_if(tables_, [&](const auto& entry) {
-    std::shared_ptr<const TxnTable> table = entry.second.lock();
+    std::shared_ptr<TxnTable> table = entry.second.lock();
     if (table == nullptr || table->empty()) return true;
     busy.push_back(std::move(table));
     return false;

@@ -94,6 +94,17 @@ struct TxnRows {
   std::shared_ptr<const Holder> share(const Holder& holder, Revision revision);
 };
 
+/// A key that a transaction may be changing.
+struct ChangingKey {
+  std::string key;
+  bool has_adds = false;  ///< Its locks have LockMode::kAdd.
+};
+
+/// For a read of a key with locked adds. They finish in another order than they commit, so the row
+/// may have a sum that the key has never had. The router retries it, as it does when keys have
+/// moved.
+inline Status locked_adds_status() { return {StatusCode::kConflict, "a key was locked meanwhile"}; }
+
 class TxnTables;
 
 /// Changed by the thread that applies or restores; read by any thread. An empty `end` of a span is
@@ -141,19 +152,29 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   Revision newest_change(std::string_view start, std::string_view end) const;
   /// The first such key, or the last. `take_view` runs while no lock comes or goes, so a view of
   /// the state that it takes has no such lock before that key.
-  std::optional<std::string> first_change(std::string_view start, std::string_view end,
+  std::optional<ChangingKey> first_change(std::string_view start, std::string_view end,
                                           bool reverse, absl::FunctionRef<void()> take_view) const;
   /// The same for these keys and spans: true if one of them has such a lock. Claims with
   /// LockMode::kAdd are left out.
   bool changes_any(std::span<const Claim> claims, absl::FunctionRef<void()> take_view) const;
   /// The same for a transaction without writes.
   bool changes_any(const Transaction& transaction, absl::FunctionRef<void()> take_view) const;
-  /// True if a key of the span has a lock with LockMode::kAdd.
-  bool has_adds(std::string_view start, std::string_view end) const;
-  /// Grows before such a lock appears; 0 if there never was one. Needs no lock.
-  uint64_t add_epoch() const { return add_epoch_; }
+  /// The same for one key and the locks with LockMode::kAdd.
+  bool has_adds(std::string_view key, absl::FunctionRef<void()> take_view) const;
+  /// Becomes true before the first such lock appears, and stays so. Needs no lock.
+  bool has_had_adds() const { return has_had_adds_; }
   /// Runs `wake` once, when the next release is visible. It runs on any thread, and may only post.
   void on_release(Task wake);
+
+  // -- A transaction is stuck while this node cannot reach its home. This is only a hint for those
+  // who would wait for its locks, and no part of the replicated state.
+  /// Replaces the stuck transactions. Each has the range of its home.
+  void set_stuck(std::map<TxnId, GroupId> homes);
+  /// The home of a stuck transaction that has a lock which is incompatible with one of the claims.
+  std::optional<GroupId> stuck_home(std::span<const Claim> claims) const;
+  /// The home of a stuck transaction for which changes_through() is true.
+  std::optional<GroupId> stuck_home(std::string_view start, std::string_view end,
+                                    Revision through) const;
 
   // -- Changes.
   void add(TxnRows rows);
@@ -182,6 +203,7 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   void for_each_change(std::string_view start, std::string_view end,
                        absl::FunctionRef<bool(const std::string&, Change)> take) const
       MR_REQUIRES(mutex_);
+  std::optional<GroupId> home_if_stuck(const Holder& holder) const MR_REQUIRES(mutex_);
   void set_memory(size_t bytes) MR_REQUIRES(mutex_);
   /// Must precede the addition of these rows.
   void index(const TxnRows& rows) MR_REQUIRES(mutex_);
@@ -194,7 +216,8 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   const std::shared_ptr<std::atomic<size_t>> memory_of_all_;
   std::atomic<bool> empty_ = true;
   mutable Mutex mutex_;
-  std::atomic<uint64_t> add_epoch_ = 0;
+  std::atomic<bool> has_had_adds_ = false;
+  std::map<TxnId, GroupId> stuck_ MR_GUARDED_BY(mutex_);
   TxnRows rows_ MR_GUARDED_BY(mutex_);
   SpanCover spanned_ MR_GUARDED_BY(mutex_);
   SpanCover spanned_exclusively_ MR_GUARDED_BY(mutex_);
@@ -209,7 +232,7 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
 class TxnTables {
  public:
   /// Sorted by group.
-  std::vector<std::shared_ptr<const TxnTable>> busy();
+  std::vector<std::shared_ptr<TxnTable>> busy();
   /// The memory of all locks and records.
   size_t memory_bytes() const { return *memory_bytes_; }
 
@@ -218,7 +241,7 @@ class TxnTables {
   const std::shared_ptr<std::atomic<size_t>> memory_bytes_ =
       std::make_shared<std::atomic<size_t>>(0);
   Mutex mutex_;
-  std::map<GroupId, std::weak_ptr<const TxnTable>> tables_ MR_GUARDED_BY(mutex_);
+  std::map<GroupId, std::weak_ptr<TxnTable>> tables_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::kv

@@ -13,9 +13,10 @@ constexpr int64_t kConfirmationNs = 2 * env::kSecond;
 /// The change is committed, so the wait must not turn its response into a timeout.
 int64_t wait_ns_of(http::Exchange& exchange) {
   const std::optional<env::MonotonicTime> deadline = state_of(exchange).respond_by;
-  if (!deadline) return kConfirmationNs;
+  const int64_t wait_ns = context_of(exchange).router.peers().time_limit_ns(kConfirmationNs, 2);
+  if (!deadline) return wait_ns;
   const int64_t left_ns = *deadline - context_of(exchange).env.clock().now();
-  return std::clamp<int64_t>(left_ns / 2, 0, kConfirmationNs);
+  return std::clamp<int64_t>(left_ns / 2, 0, wait_ns);
 }
 
 }  // namespace

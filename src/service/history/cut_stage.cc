@@ -211,8 +211,11 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
   }
 
   /// Such a lock waits for its home, so a further drain would only delay other transactions. The
-  /// home is asked again, because it may have got its majority back.
+  /// sweeper keeps asking a home that it cannot reach. Any other one is asked again here, because
+  /// it may have got its majority back.
   bool has_stuck_lock(const kv::KvReader& reader, const RangeReport& span) const {
+    if (reader.transactions()->stuck_home(span.start, span.end, kv::Revision(UINT64_MAX)))
+      return true;
     const std::optional<kv::TxnId> noted = context_.holds->stuck_in(span.range);
     if (!noted) return false;
     std::vector<Blocker> stuck = blockers_of(reader, span, noted);

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "base/small_limits.h"
 #include "kv/txn/txn_table.h"
+#include "service/txn/stuck_lock.h"
 
 namespace multiraft::service {
 namespace {
@@ -21,7 +21,6 @@ constexpr int64_t kCommitAllowanceNsMax = env::kSecond;
 constexpr int64_t kReservedWaitNs = 200 * env::kMillisecond;
 /// A read ends its turn itself. This is for one that waits long for the disk.
 constexpr uint32_t kReadTurnMs = 1'000;
-constexpr size_t kFewWaiting = 64;
 /// A request with its callbacks, and each of its keys with its line.
 constexpr size_t kRequestBytes = 1'024;
 constexpr size_t kKeyBytes = 160;
@@ -56,16 +55,8 @@ host::WriteResult with_outcome(const kv::Outcome& outcome) {
 
 }  // namespace
 
-Status LockQueue::admit_waiting(const admission::Account& account, size_t in_range,
-                                size_t on_key) const {
-  if (on_key < limit_of("waiters per key", kWaitingPerKeyMax) &&
-      in_range < limit_of("waiters per range", kWaitingPerRangeMax) &&
-      (waiting_ < kWaitingMax || in_range < kFewWaiting)) {
-    return Status::ok();
-  }
-  account.tenant().count_denial(admission::Resource::kLockWaits);
-  return {StatusCode::kOverloaded,
-          "too many requests are waiting for locked keys: try again after a moment"};
+int64_t LockQueue::commit_allowance_ns() const {
+  return std::min(kCommitRounds * proposal_ns_, kCommitAllowanceNsMax);
 }
 
 LockQueue::Range& LockQueue::range_of(GroupId group, Reader reader) {
@@ -128,12 +119,12 @@ void LockQueue::enter(Range& range, Entry entry, std::span<const kv::Claim> inhe
   Result<admission::Charge> memory = entry.account.charge(bytes);
   const size_t in_range = range.entries.size() + range.reads.size();
   const Place place = range.entries.insert(range.entries.end(), std::move(entry));
-  ++waiting_;
+  waiters_.add(place->account.tenant());
   cover_reserved(range, *place, /*adds=*/true);
   if (!memory) return refuse(range, place, memory.status());
   place->memory = std::move(*memory);
   if (place->is_reservation()) {
-    if (Status admitted = admit_waiting(place->account, in_range, 0); !admitted) {
+    if (Status admitted = waiters_.admit(place->account.tenant(), in_range, 0); !admitted) {
       return refuse(range, place, std::move(admitted));
     }
   }
@@ -141,20 +132,23 @@ void LockQueue::enter(Range& range, Entry entry, std::span<const kv::Claim> inhe
   if (!look_at(range, place, /*is_frozen=*/false, /*is_news=*/false, inherited)) return;
   Status admitted = place->state == Entry::State::kGranted
                         ? Status::ok()
-                        : admit_waiting(place->account, in_range, place->place.rivals());
+                        : waiters_.admit(place->account.tenant(), in_range, place->place.rivals());
   admitted ? expect_news(range) : refuse(range, place, std::move(admitted));
 }
 
 void LockQueue::read(admission::Account account, GroupId group, Reader reader, std::string start,
                      std::string end, kv::Revision through, Callback<void(Status)> done) {
   if (is_stopped_) return done(queue_stopped());
+  if (const auto home = reader->transactions()->stuck_home(start, end, through)) {
+    return done(stuck_lock_status(*home));
+  }
   Result<admission::Charge> memory =
       account.charge(kRequestBytes + 3 * start.size() + 2 * end.size());
   if (!memory) return done(memory.status());
   Range& range = range_of(group, reader);
   const auto others = range.reads_by_start.find(start);
-  Status admitted = admit_waiting(account, range.entries.size() + range.reads.size(),
-                                  others == range.reads_by_start.end() ? 0 : others->second);
+  Status admitted = waiters_.admit(account.tenant(), range.entries.size() + range.reads.size(),
+                                   others == range.reads_by_start.end() ? 0 : others->second);
   if (!admitted) {
     look_soon(range, /*is_news=*/false);
     return done(std::move(admitted));
@@ -164,7 +158,7 @@ void LockQueue::read(admission::Account account, GroupId group, Reader reader, s
   const env::MonotonicTime deadline = account.wait_until(clock_.now());
   range.reads.push_back({std::move(account), std::move(*memory), std::move(reader),
                          std::move(start), std::move(end), through, deadline, std::move(done)});
-  ++waiting_;
+  waiters_.add(range.reads.back().account.tenant());
   expect_news(range);
 }
 
@@ -205,8 +199,7 @@ bool LockQueue::grant(Range& range, Place place, bool is_frozen) {
 
 void LockQueue::start_timer(Entry& turn, uint32_t ms) const {
   turn.since = clock_.now();
-  turn.until = turn.since + int64_t{ms} * env::kMillisecond +
-               std::min(kCommitRounds * proposal_ns_, kCommitAllowanceNsMax);
+  turn.until = turn.since + int64_t{ms} * env::kMillisecond + commit_allowance_ns();
 }
 
 void LockQueue::end_turn(GroupId group, uint64_t id, uint32_t after_ms) {
@@ -327,7 +320,7 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
   }
   if (is_news) place->state = State::kWaiting;
   LockLines::Request& request = place->place;
-  request.yields_to_spans = now - place->arrival < kYieldToSpansNs;
+  request.yields_to_spans = now - place->arrival < kYieldToSpansNs + commit_allowance_ns();
   Status refusal;
   if (is_stopped_ || now >= place->account.wait_until(place->arrival)) {
     refusal = is_stopped_ ? queue_stopped() : still_locked(range.id);
@@ -359,6 +352,12 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
     if (!place->command.may_wait || gives_way) {
       answer(range, place, with_outcome({.code = kv::ResultCode::kLocked, .revision = {}}));
       return false;
+    }
+    // While it waited in vain, it would keep out the requests that can share or avoid that lock.
+    if (const auto home =
+            is_news || !place->has_waited ? locks.stuck_home(request.claims) : std::nullopt) {
+      MR_COVERAGE("service: request meets a stuck lock");
+      refusal = stuck_lock_status(*home);
     }
   }
   if (refusal.is_ok() && place->account.is_due(now + kLockTickNs)) refusal = still_locked(range.id);
@@ -403,10 +402,13 @@ void LockQueue::look_at_reads(Range& range, bool is_frozen) {
     Status status;
     if (!is_frozen && locks.changes_through(read.start, read.end, read.through)) {
       const bool has_time = now < read.deadline && !read.account.is_due(now + kLockTickNs);
-      if (!is_stopped_ && has_time && !read.account.has_ended()) return false;
-      status = is_stopped_ ? queue_stopped() : still_locked(locks.group());
+      const std::optional<GroupId> home = locks.stuck_home(read.start, read.end, read.through);
+      if (!is_stopped_ && has_time && !home && !read.account.has_ended()) return false;
+      status = is_stopped_ ? queue_stopped()
+               : home      ? stuck_lock_status(*home)
+                           : still_locked(locks.group());
     }
-    --waiting_;
+    waiters_.remove(read.account.tenant());
     const auto counted = range.reads_by_start.find(read.start);
     if (--counted->second == 0) range.reads_by_start.erase(counted);
     executor_.defer([done = std::move(read.done), status]() mutable { done(status); });
@@ -469,8 +471,8 @@ void LockQueue::answer(Range& range, Place place, host::WriteResult result) {
 void LockQueue::remove(Range& range, Place place) {
   range.lines.leave(place->place);
   cover_reserved(range, *place, /*adds=*/false);
+  waiters_.remove(place->account.tenant());
   range.entries.erase(place);
-  --waiting_;
   look_soon(range, /*is_news=*/false);
 }
 

@@ -29,6 +29,7 @@
 #include "kv/kv_engine.h"
 #include "service/txn/lock_budget.h"
 #include "service/txn/lock_lines.h"
+#include "service/txn/lock_waiters.h"
 #include "service/txn/part_reader.h"
 #include "service/txn/queued_command.h"
 #include "service/txn/refutation.h"
@@ -52,12 +53,6 @@ class LockQueue {
   /// Whether another node is known to lead the group. It is called in a task of its own.
   using HasOtherLeader = std::function<bool(GroupId)>;
 
-  // These limits apply only to reservations and to requests that have to wait, so a stuck key
-  // affects no other key. A range with few waiting requests is exempt from the last one.
-  static constexpr size_t kWaitingPerKeyMax = 4'096;
-  static constexpr size_t kWaitingPerRangeMax = 8'192;
-  static constexpr size_t kWaitingMax = 12'288;
-
   /// Unless null, `reservations` counts those of this queue, and must outlive it.
   LockQueue(env::Executor& executor, env::Clock& clock, std::shared_ptr<const LockBudget> locks,
             Propose propose, HasFailed has_failed, std::atomic<size_t>* reservations = nullptr,
@@ -75,7 +70,8 @@ class LockQueue {
   /// kConditionFailed.
   /// At the deadline of its account it fails with kUnavailable, and was not applied. So does a
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
-  /// swept.
+  /// swept. A request that needs a key with a stuck lock (kv::TxnTable) is refused at once, here
+  /// and in the following functions.
   void write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
              Written done, uint64_t reservation = 0);
   /// Waits until no lock of a revision up to `through` may change a key of [start, end), or until
@@ -158,9 +154,9 @@ class LockQueue {
   Range& range_of(GroupId group, Reader reader);
   /// `inherited` is as in LockLines::advance().
   void enter(Range& range, Entry entry, std::span<const kv::Claim> inherited = {});
-  /// Decides on a request that has to wait behind so many others.
-  Status admit_waiting(const admission::Account& account, size_t in_range, size_t on_key) const;
   bool is_orphan(const Entry& entry) const;
+  /// About how long a commit takes until it has reached all of its ranges.
+  int64_t commit_allowance_ns() const;
 
   /// Moves on all that can, in a task that follows the current one.
   void look_soon(Range& range, bool is_news);
@@ -194,7 +190,7 @@ class LockQueue {
   std::atomic<size_t>* const reservations_;
   std::map<GroupId, Range> ranges_;
   WasteShares waste_;
-  size_t waiting_ = 0;
+  LockWaiters waiters_;
   uint64_t last_read_turn_ = Reservation::kIdMax;
   int64_t proposal_ns_ = 0;  ///< A moving average of how long proposals take.
   bool ticks_ = false;

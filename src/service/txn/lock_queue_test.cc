@@ -63,9 +63,9 @@ class LockQueueTest : public ::testing::Test {
 };
 
 TEST_F(LockQueueTest, StuckKeyWithAFullQueue_AffectsNoOtherKey) {
-  read_stuck(account_, 2 * LockQueue::kWaitingMax);
+  read_stuck(account_, 2 * LockWaiters::kPerWorkerMax);
   EXPECT_EQ(ended_[StatusCode::kOverloaded],
-            2 * LockQueue::kWaitingMax - LockQueue::kWaitingPerKeyMax);
+            2 * LockWaiters::kPerWorkerMax - LockWaiters::kPerKeyMax);
   write(account_, step_for({"free"}));
   EXPECT_EQ(proposed_, 1U);
 }
@@ -155,6 +155,29 @@ TEST_F(LockQueueTest, Expiry_WaitsForItsLockedKey) {
   env_.advance(env::kSecond);
   EXPECT_EQ(proposed_, 0U);
   EXPECT_TRUE(ended_.empty());
+}
+
+TEST_F(LockQueueTest, KeyWhoseQueueOneTenantHasFilled_AdmitsAModestOne) {
+  admission::Tenants tenants;
+  read_stuck(admission::testing::new_account(tenants.of_user("greedy")),
+             LockWaiters::kPerKeyMax + 1);
+  EXPECT_EQ(ended_[StatusCode::kOverloaded], 1U);
+  read_stuck(admission::testing::new_account(tenants.of_user("quiet")), 10);
+  EXPECT_EQ(ended_[StatusCode::kOverloaded], 1U);
+}
+
+TEST_F(LockQueueTest, ReadsOfALockWhoseHomeIsUnreachable_AreRefused_UntilItReturns) {
+  kv::TxnTable& locks = *ranges_["a"].reader()->transactions();
+  read_stuck(account_, 1);
+  locks.set_stuck({{locks.lock_of("stuck")->holder->id, GroupId(9)}});
+  read_stuck(account_, 1);
+  EXPECT_EQ(ended_[StatusCode::kUnavailable], 1U);
+  env_.advance(100 * env::kMillisecond);
+  EXPECT_EQ(ended_[StatusCode::kUnavailable], 2U);
+  locks.set_stuck({});
+  read_stuck(account_, 1);
+  env_.advance(100 * env::kMillisecond);
+  EXPECT_EQ(ended_[StatusCode::kUnavailable], 2U);
 }
 
 }  // namespace

@@ -74,19 +74,9 @@ std::shared_ptr<const std::vector<kv::Selector>> selectors_of(
   return selectors;
 }
 
-AddWatch::AddWatch(const kv::KvReader& reader, bool is_needed, const kv::Claim& key)
-    : locks_(is_needed ? reader.transactions() : nullptr) {
-  if (locks_ == nullptr) return;
-  epoch_ = locks_->add_epoch();
-  has_found_one_ = epoch_ > 0 && !locks_->empty() && locks_->has_adds(key.start, key.behind());
-}
-
-bool AddWatch::has_met_one() const {
-  return has_found_one_ || (locks_ != nullptr && locks_->add_epoch() != epoch_);
-}
-
-bool has_adds(const host::ReadPermit& permit, const kv::Claim& key) {
-  return AddWatch(*kv::reader_of(*permit.state_machine), true, key).has_met_one();
+bool has_adds(const host::ReadPermit& permit, std::string_view key) {
+  const std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*permit.state_machine);
+  return reader->transactions()->has_had_adds() && reader->transactions()->has_adds(key, [] {});
 }
 
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query) {

@@ -35,24 +35,11 @@ std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& q
 
 std::shared_ptr<const std::vector<kv::Selector>> selectors_of(const std::vector<kv::Claim>& claims);
 
-/// Made before a read of one key, it tells afterwards whether an add may have been locked in the
-/// state that was read. Any thread.
-class AddWatch {
- public:
-  AddWatch(const kv::KvReader& reader, bool is_needed, const kv::Claim& key);
-  bool has_met_one() const;
-
- private:
-  const kv::TxnTable* locks_;
-  uint64_t epoch_ = 0;
-  bool has_found_one_ = false;
-};
-
 /// The other functions are for ranges, and run on the thread of the range's worker. `permit` is ok.
 
 /// True if the key may be read at once.
 bool is_free(const host::ReadPermit& permit, std::string_view key);
-bool has_adds(const host::ReadPermit& permit, const kv::Claim& key);
+bool has_adds(const host::ReadPermit& permit, std::string_view key);
 
 /// Calls `done` on this thread with a permit for a state in which the present locks of [start, end)
 /// are gone; at once if there are none. Its status is kConflict if the range does not own the span,

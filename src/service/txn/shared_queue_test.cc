@@ -280,5 +280,31 @@ TEST_F(SharedQueueTest, StepThatWaitsForLocks_DoesNotGiveWayToAReservationBehind
   EXPECT_FALSE(outcomes_.contains('b'));
 }
 
+TEST_F(SharedQueueTest, ReaderOfACounterWithAStuckAdd_KeepsNoOtherAddWaiting) {
+  lock('a', LockMode::kAdd);
+  EXPECT_EQ(next(), "a");
+  take_turn('r', {"k"});
+  lock('b', LockMode::kAdd);
+  EXPECT_EQ(next(), "");
+  ranges_["k"].reader()->transactions()->set_stuck({{id_of('a'), GroupId(9)}});
+  EXPECT_EQ(next(100), "-b");
+  take_turn('s', {"k"});
+  lock('c', LockMode::kAdd);
+  EXPECT_EQ(next(), "-c");
+  finish("abc");
+  take_turn('t', {"k"});
+  EXPECT_EQ(next(), "t");
+}
+
+TEST_F(SharedQueueTest, StuckSpanLock_RefusesOnlyWhatItKeepsOut) {
+  lock('a', {{kv::count_compare("j", "l", 0)}, {}, {}});
+  EXPECT_EQ(next(), "a");
+  ranges_["k"].reader()->transactions()->set_stuck({{id_of('a'), GroupId(9)}});
+  reserve('r');
+  lock('b', LockMode::kRead);
+  take_turn('s', {"l", {}, 1, 0, LockMode::kWrite}, 500);
+  EXPECT_EQ(next(), "-sb");
+}
+
 }  // namespace
 }  // namespace multiraft::service

@@ -312,9 +312,10 @@ def longest_batch(client: Client) -> Http:
     return Http("POST", "/v1/batch", many_gets("ops", client, put(client.key("p/small"))))
 
 
-def bundle_of(method: str, key: str, value_bytes: int = 0) -> Callable[[Client], Http]:
+def bundle_of(method: str, key: str, value_bytes: int = 0,
+              query: str = "") -> Callable[[Client], Http]:
     def bundle(client: Client) -> Http:
-        request = bundles.request(method, f"/v1/kv/{client.key(key)}", b"v" * value_bytes)
+        request = bundles.request(method, f"/v1/kv/{client.key(key)}{query}", b"v" * value_bytes)
         count = min(BUNDLE_REQUESTS, BUNDLE_BYTES // len(request))
         return Http("POST", "/v1/bundle", request * count)
 
@@ -406,6 +407,8 @@ CASES: dict[str, list[Shape]] = {
               needs=(KEYSPACE.small_value,)),
         Shape("largest values", bundle_of("GET", "f/0"), 20, modes=READS,
               needs=(KEYSPACE.large_value,), alone=()),
+        Shape("most requests in progress", bundle_of("GET", "g", query=bundles.WAITING_READ), 400,
+              modes=Mode.DIRECT),
     ],
     "GET /v1/groups/{group}/backup": [
         Shape("large group", lambda c: EXPLICIT.http(c, "GET", "/backup"), 100, modes=READS,
