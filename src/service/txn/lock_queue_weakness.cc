@@ -16,7 +16,7 @@ void LockQueue::on_weak(GroupId group) {
       {StatusCode::kUnavailable, "this node does not keep up with range " + to_string(group)});
   for (WaitingRead& read : std::exchange(range.reads, {})) {
     MR_COVERAGE("service: read stops waiting for a lock at a weak replica");
-    --waiting_;
+    waiters_.remove(read.account.tenant());
     executor_.defer([done = std::move(read.done), why]() mutable { done(why); });
   }
   range.reads_by_start.clear();
