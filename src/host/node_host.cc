@@ -190,8 +190,6 @@ class NodeHostImpl final : public NodeHost {
   env::MonotonicTime gate_deadline(const Patience& patience) const {
     return patience.ends_without_leader(node_.env.clock().now() + node_.options.election_ns);
   }
-  void await_gate(const Patience& patience, GroupId group, size_t bytes, env::MonotonicTime ends,
-                  RequestGate::Waiter waiter);
   void pass_write(const Patience& patience, GroupId group, SharedBytes command,
                   env::Executor& reply_on, Callback<void(WriteResult)> done);
   void pass_read(const Patience& patience, GroupId group, ReadMode mode,
@@ -377,8 +375,10 @@ void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedB
     env::posted_to(reply_on, std::move(done))(WriteResult::failure(std::move(why)));
   };
   if (draining_.load(std::memory_order_relaxed)) {
-    return refuse(
-        only_here({StatusCode::kUnavailable, "this node is shutting down: ask another member"}));
+    const Status why(StatusCode::kUnavailable, "this node is shutting down: ask another member");
+    // Behind a closed gate the node may have been removed, and then it must not act for its
+    // clients.
+    return refuse(gate_->is_open_for(group) ? only_here(why) : why);
   }
   if (command.empty() || command.size() > limits::kProposalBytesMax) {
     return refuse({StatusCode::kTooLarge, "the command is empty or larger than a proposal may be"});
@@ -389,31 +389,13 @@ void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedB
     return pass_write(patience, group, std::move(command), reply_on, std::move(done));
   }
   const size_t bytes = command.size();
-  await_gate(patience, group, bytes, gate_deadline(patience),
-             [this, patience, group, command = std::move(command), &reply_on,
-              done = std::move(done)](const Status& admitted) mutable {
-               if (admitted) {
-                 return pass_write(patience, group, std::move(command), reply_on, std::move(done));
-               }
-               env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
-             });
-}
-
-// A node that returns may need many seconds to catch up with the registry. A request that can be
-// forwarded waits for that only while its group has no leader on another node.
-void NodeHostImpl::await_gate(const Patience& patience, GroupId group, size_t bytes,
-                              env::MonotonicTime ends, RequestGate::Waiter waiter) {
-  if (!patience.may_forward) return gate_->wait(group, bytes, ends, std::move(waiter));
-  ends = std::min(ends, now() + node_.options.request_timeout_ns);
-  const env::MonotonicTime until = std::min(ends, now() + node_.options.lag_ns_max());
-  gate_->wait(group, bytes, until,
-              [=, this, waiter = std::move(waiter)](const Status& verdict) mutable {
-                if (verdict || now() >= ends) return waiter(verdict);
-                if (now() < until) return waiter(only_here(verdict));
-                post_to_owner(group, [=, this, waiter = std::move(waiter)](Worker& worker) mutable {
-                  if (worker.follows(group)) return waiter(only_here(verdict));
-                  await_gate(patience, group, bytes, ends, std::move(waiter));
-                });
+  gate_->wait(group, bytes, gate_deadline(patience),
+              [this, patience, group, command = std::move(command), &reply_on,
+               done = std::move(done)](const Status& admitted) mutable {
+                if (admitted) {
+                  return pass_write(patience, group, std::move(command), reply_on, std::move(done));
+                }
+                env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
               });
 }
 
@@ -435,13 +417,14 @@ void NodeHostImpl::pass_write(const Patience& patience, GroupId group, SharedByt
 void NodeHostImpl::read_within(const Patience& patience, GroupId group, ReadMode mode,
                                Callback<void(ReadPermit)> done) {
   if (gate_->passes(group)) return pass_read(patience, group, mode, std::move(done));
-  await_gate(patience, group, 0, gate_deadline(patience),
-             [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
-               if (admitted) return pass_read(patience, group, mode, std::move(done));
-               ReadPermit permit;
-               permit.status = admitted;
-               env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
-             });
+  gate_->wait(
+      group, 0, gate_deadline(patience),
+      [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
+        if (admitted) return pass_read(patience, group, mode, std::move(done));
+        ReadPermit permit;
+        permit.status = admitted;
+        env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
+      });
 }
 
 // -- Membership, leadership, status.

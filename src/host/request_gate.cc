@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/sorted_ids.h"
+#include "host/patience.h"
 
 namespace multiraft::host {
 namespace {
@@ -19,9 +20,10 @@ Status gate_is_closed() {
 
 Status verdict_at_gate(const std::vector<GroupId>& barred, GroupId group) {
   if (!contains(barred, group)) return Status::ok();
-  return {StatusCode::kUnavailable,
-          "this node's replica was removed or replaced while the node was away: ask another node, "
-          "or try again in a moment"};
+  return only_here(
+      {StatusCode::kUnavailable,
+       "this node's replica was removed or replaced while the node was away: ask another node, "
+       "or try again in a moment"});
 }
 
 }  // namespace

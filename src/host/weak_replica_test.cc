@@ -147,14 +147,19 @@ TEST_F(WeakReplicaTest, BusyFollowerThatAppliesInSweeps_IsNotWeak) {
   EXPECT_EQ(listeners_[1].weakenings, 0);
 }
 
-TEST_F(WeakReplicaTest, ClosedGate_ReturnsTheRequestsOfAFollower_ButKeepsThoseOfTheLeader) {
-  for (const size_t node : {0u, 1u}) hosts_.host(node).serve_until({INT64_MIN}, {});
-  env::MonotonicTime began = hosts_.now();
+TEST_F(WeakReplicaTest, ReplicaThatWasReplacedDuringAnAbsence_ReturnsItsRequests) {
+  hosts_.host(1).serve_until(Patience::kNever, {SimHosts::kGroup});
   EXPECT_TRUE(is_only_here(read(1, kMayForward).status));
-  EXPECT_LT(hosts_.now() - began, SimHosts::kElectionNs);
-  began = hosts_.now();
-  EXPECT_EQ(read(0, kMayForward).status.code(), StatusCode::kUnavailable);
-  EXPECT_GE(hosts_.now() - began, 4 * SimHosts::kElectionNs);
+}
+
+TEST_F(WeakReplicaTest, StoppingNode_ReturnsWrites_UnlessItMayHaveBeenRemoved) {
+  hosts_.host(1).drain(SimHosts::kElectionNs, hosts_.host(1).executor(0), [] {});
+  EXPECT_TRUE(is_only_here(hosts_.put(1, "k", "v")));
+  hosts_.host(1).serve_until({INT64_MIN}, {});
+  for (const Status& refusal : {hosts_.put(1, "k", "v"), read(1, kMayForward).status}) {
+    EXPECT_EQ(refusal.code(), StatusCode::kUnavailable);
+    EXPECT_FALSE(is_only_here(refusal));
+  }
 }
 
 TEST(OnlyHere, UnknownOutcomeThatQuotesSuchARefusal_IsNone) {

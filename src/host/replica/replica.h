@@ -91,8 +91,6 @@ class Replica {
   bool leader_silent();
   /// The rank of this replica among those that may succeed a leader on node `gone`, if it may.
   std::optional<size_t> rank_as_heir(NodeId gone) const;
-  /// True if it knows a leader other than itself.
-  bool follows() const;
   /// True if its leader is on that node, or if it leads a member there.
   bool relies_on(NodeId node) const;
   void wake() { core_->wake(); }
@@ -295,6 +293,8 @@ class Replica {
   void expire_impatient();
 
   // -- Leaving clients to other members (replica_weakness.cc).
+  /// True if it knows a leader other than itself.
+  bool follows() const;
   bool lags_by(int64_t ns) const;
   /// True if the leader would serve a read much sooner.
   bool is_behind() const;

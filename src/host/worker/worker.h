@@ -81,8 +81,6 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
   size_t transfer_leadership_away();
-  /// True if the replica here knows a leader on another node.
-  bool follows(GroupId group) const;
   void ask(PeerPatience patience, NodeId node, wire::RequestKind kind, CallPayload payload,
            int64_t timeout_ns, Callback<void(Result<CallPayload>)> done);
   /// The counters of this worker, without those of the transport.

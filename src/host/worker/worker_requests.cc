@@ -126,11 +126,6 @@ std::optional<ReplicaGlance> Worker::glance(GroupId group) const {
   return replica ? replica->glance() : std::nullopt;
 }
 
-bool Worker::follows(GroupId group) const {
-  const Replica* const replica = replicas_.find(group);
-  return replica != nullptr && replica->follows();
-}
-
 void Worker::resume_writes(GroupId group) {
   if (Replica* const replica = replicas_.find(group)) replica->resume_writes();
 }
