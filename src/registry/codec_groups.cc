@@ -21,7 +21,7 @@ constexpr uint64_t kFloorMax = uint64_t{1} << 61;
 bool has_marks(const GroupRecord& group) { return group.floor != 0 || has_suspects(group); }
 
 bool has_valid_floor(const GroupRecord& group) {
-  if (group.floor == 0) return true;
+  if (group.floor == 0) return group.floor_ms == 0;
   if (group.store) return group.floor <= StoreSettings::kFirstRevisionMax;
   return !group.range && group.floor >= kFoundingFloorMin && group.floor <= kFloorMax;
 }
@@ -45,7 +45,7 @@ void RegistryWriter::write_group_marks(ByteWriter& out) const {
     for (const MemberRecord& member : group->members) {
       if (member.is_suspect) suspects.push_back(member.replica);
     }
-    io(group->id, group->floor, suspects);
+    io(group->id, group->floor, group->floor_ms, suspects);
   }
 }
 
@@ -54,6 +54,7 @@ bool RegistryReader::read_group_marks(ByteReader& in, RegistryView& view) {
   DeletedGroups deleted;
   io(deleted);
   io.require(is_id_set(deleted.numbers) && deleted.numbers.size() <= limits::kGroupsMax);
+  io.require(deleted.high_stores.size() <= DeletedGroups::kHighStoresMax);
   view.deleted_groups_ = std::make_shared<const DeletedGroups>(std::move(deleted));
   GroupId last = kRegistryGroup;
   for (uint32_t left = in.u32(); left > 0; --left) {
@@ -63,7 +64,7 @@ bool RegistryReader::read_group_marks(ByteReader& in, RegistryView& view) {
     if (in.failed() || id <= last || !found) return false;
     GroupRecord group = *found;
     std::vector<ReplicaId> suspects;
-    io(group.floor, suspects);
+    io(group.floor, group.floor_ms, suspects);
     for (const ReplicaId replica : suspects) {
       if (!group.member(replica)) return false;
       find_member(group, replica)->is_suspect = true;

@@ -16,6 +16,11 @@ constexpr uint64_t kStepMs = 20 * 60'000;
 constexpr uint64_t kDayMs = 24 * 3'600'000;
 /// More than a group is written to while it is days ahead of the clock.
 constexpr uint64_t kLongLeadWrites = uint64_t{1} << 40;
+/// The restore of a store that is ahead of the clock skips less than twice that, and the registry
+/// does not see it. This allows for two restores.
+constexpr uint64_t kHighStoreMargin = 4 * kLongLeadWrites;
+/// The commands that create and delete a group may get their times from different nodes.
+constexpr uint64_t kClockErrorMs = 10'000;
 
 uint64_t revisions_per_ms(const GroupRecord& group) {
   return group.store ? kStoreRevisionsPerMs : kGroupRevisionsPerMs;
@@ -27,7 +32,7 @@ uint64_t highest_jump(const RegistryView& view, const GroupRecord& group, uint64
   constexpr uint64_t kStep = kStepMs * kGroupRevisionsPerMs;
   uint64_t highest = group.floor;
   for (const RestoreRecord& restore : view.restores()) highest = std::max(highest, restore.run);
-  if (view.epoch().cause == EpochCause::kCopy) {
+  if (view.epoch().cause == EpochCause::kCopy && group.floor_ms <= view.epoch().began_ms) {
     highest =
         std::max(highest, clock_revision(view.epoch().began_ms, kGroupRevisionsPerMs)) + kStep;
   }
@@ -46,7 +51,30 @@ uint64_t last_revision_max(const RegistryView& view, const GroupRecord& group, u
   const uint64_t by_clock = clock_revision(now_ms, rate);
   const uint64_t jump = highest_jump(view, group, now_ms);
   if (jump < by_clock) return by_clock;
+  const bool is_high_store = group.store && jump - by_clock > kDayMs * rate;
+  if (is_high_store) return jump + kHighStoreMargin;
+  if (jump == group.floor && group.floor_ms != 0 && group.floor_ms <= now_ms) {
+    // A fixed step would add up if a number is reused often, and the clock would never catch up.
+    // No group is written to half as fast as the clock rises (kv/revision_floor.h).
+    return jump + (now_ms - group.floor_ms + kClockErrorMs) * rate / 2;
+  }
   return jump + (jump - by_clock > kDayMs * rate ? kLongLeadWrites : kStepMs * rate);
+}
+
+void remember_store(DeletedGroups& deleted, const GroupRecord& group, uint64_t revision,
+                    uint64_t now_ms) {
+  if (revision > clock_revision(now_ms + kDayMs, kStoreRevisionsPerMs)) {
+    const HighStore store{group.id, group.store->settings.port, revision};
+    std::erase_if(deleted.high_stores, [&store](const HighStore& other) {
+      return other.group == store.group && other.port == store.port &&
+             other.revision <= store.revision;
+    });
+    deleted.high_stores.push_back(store);
+    if (deleted.high_stores.size() <= DeletedGroups::kHighStoresMax) return;
+    revision = deleted.high_stores.front().revision;
+    deleted.high_stores.erase(deleted.high_stores.begin());
+  }
+  deleted.store_revision = std::max(deleted.store_revision, revision);
 }
 
 bool may_have_predecessor(const RegistryView& view, const GroupRecord& group) {
@@ -61,8 +89,12 @@ bool may_have_predecessor(const RegistryView& view, const GroupRecord& group) {
 
 DeletedGroups after_deletion(const RegistryView& view, const GroupRecord& group, uint64_t now_ms) {
   DeletedGroups deleted = view.deleted_groups();
-  uint64_t& highest = group.store ? deleted.store_revision : deleted.group_revision;
-  highest = std::max(highest, last_revision_max(view, group, now_ms));
+  const uint64_t last = last_revision_max(view, group, now_ms);
+  if (group.store) {
+    remember_store(deleted, group, last, now_ms);
+  } else {
+    deleted.group_revision = std::max(deleted.group_revision, last);
+  }
   std::vector<GroupId>& numbers = deleted.numbers;
   if (group.id <= deleted.forgotten_through || contains(numbers, group.id)) return deleted;
   numbers.insert(std::ranges::lower_bound(numbers, group.id), group.id);
@@ -79,7 +111,13 @@ uint64_t floor_of_new_group(const RegistryView& view, const GroupRecord& group, 
   const DeletedGroups& deleted = view.deleted_groups();
   const uint64_t by_clock = clock_revision(now_ms, revisions_per_ms(group));
   if (!group.store) return std::max({by_clock, deleted.group_revision + 1, kFoundingFloorMin});
-  return std::min(std::max(by_clock, deleted.store_revision + 1), StoreSettings::kFirstRevisionMax);
+  uint64_t floor = std::max(by_clock, deleted.store_revision + 1);
+  for (const HighStore& earlier : deleted.high_stores) {
+    if (earlier.group == group.id || earlier.port == group.store->settings.port) {
+      floor = std::max(floor, earlier.revision + 1);
+    }
+  }
+  return floor;
 }
 
 }  // namespace multiraft::registry

@@ -81,6 +81,33 @@ TEST_F(GroupFloors, Store_GetsOneAtAFormerPort_AboveAChosenFirstRevision) {
   EXPECT_GT(create(9, kNowMs, 2381), kChosen + 1'000'000'000);
 }
 
+TEST_F(GroupFloors, NumberThatIsReusedOftenWhileAheadOfTheClock_LetsTheClockCatchUp) {
+  create(7, kNowMs);
+  ASSERT_TRUE(apply_(RecoverGroups{{{GroupId(7), apply_.replica(7, 1)}}}).changed);
+  uint64_t now_ms = kNowMs;
+  uint64_t last = 0;
+  for (int cycle = 0; cycle < 200; ++cycle) {
+    remove(7, now_ms += 60'000);
+    const uint64_t floor = create(7, now_ms);
+    EXPECT_GT(floor, last + 60'000'000) << "a million writes per second must fit";
+    last = floor;
+  }
+  EXPECT_EQ(last, clock_revision(now_ms, kGroupRevisionsPerMs));
+}
+
+TEST_F(GroupFloors, StoreWithAChosenHighRevision_ConcernsOnlyItsNumberAndPort) {
+  create(8, kNowMs - 9, 2381);
+  remove(8, kNowMs - 5);
+  create(7, kNowMs - 5, 2379, StoreSettings::kFirstRevisionMax);
+  remove(7, kNowMs);
+  EXPECT_EQ(create(8, kNowMs, 2381), clock_revision(kNowMs, kStoreRevisionsPerMs));
+  for (const auto& [id, port] : {std::pair(7U, 2380U), std::pair(9U, 2379U)}) {
+    NewGroup group{GroupId(id), {{NodeId(1), Place::kVoter}}};
+    group.store = StoreRecord{{.port = port}};
+    EXPECT_EQ(apply_(CreateGroups{{group}, kNowMs}).groups.at(0).code, RegistryCode::kConflict);
+  }
+}
+
 TEST_F(GroupFloors, AfterAStartFromCopies_EveryNumberGetsOne) {
   apply_(BeginEpoch{"1", 5});
   EXPECT_EQ(create(7, kNowMs), kByClock);

@@ -109,7 +109,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted, uint64_t now_ms) {
     GroupRecord found = *group;
     end_automatic_members(found, *group);
     found.store = new_store(take_serial(voters.front()));
-    found.floor = 0;  // The store has its revisions already.
+    found.floor = found.floor_ms = 0;  // The store has its revisions already.
     edit().put_group(std::move(found));
     return {RegistryCode::kOk, true, wanted.group, {}};
   }
@@ -131,12 +131,22 @@ NewGroupOutcome Registry::create(const NewGroup& wanted, uint64_t now_ms) {
     id = GroupId(view_->group_count());
     while (view_->group(id) || view_->remaining_count(id) > 0) ++id.value;
   }
+  GroupRecord identity;
+  identity.id = id;
+  identity.store = wanted.store;
+  const uint64_t floor = floor_of_new_group(*view_, identity, now_ms);
+  if (wanted.store && floor > StoreSettings::kFirstRevisionMax) {
+    return refused(
+        conflict("an earlier store with this number or port has used up the revisions: "
+                 "choose another number and another port"));
+  }
   GroupRecord group = found_group(id, voters);
   if (wanted.target_voters > voters.size()) group.voters_to_regain = wanted.target_voters;
   group.is_managed = wanted.is_managed;
   for (const NodeId node : learners) add_member(group, take_serial(node), false);
   if (wanted.store) group.store = new_store(group.founders.front());
-  group.floor = floor_of_new_group(*view_, group, now_ms);
+  group.floor = floor;
+  if (floor != 0) group.floor_ms = now_ms;
   edit().put_group(std::move(group));
   return {RegistryCode::kOk, true, id, {}};
 }

@@ -148,6 +148,7 @@ struct GroupRecord {
   /// Only for an explicit group, from Feature::kGroupFloors on. Its revisions start here, because
   /// an earlier group may have issued lower ones (deleted_groups.h). 0: they start from 1.
   uint64_t floor = 0;
+  uint64_t floor_ms = 0;  ///< When it got that floor, since 1970.
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }
