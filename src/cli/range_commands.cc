@@ -186,7 +186,7 @@ std::vector<Command> range_commands() {
        "Lists the ranges of the sharded keyspace.",
        {},
        {{"key", "KEY", "only the range that holds this key"},
-        {"busiest", "N", "only the N ranges with the most reads and writes, at most 100"},
+        {"busiest", "N", "only the N ranges whose leaders serve the most requests, at most 100"},
         {"largest", "N", "only the N largest ranges, at most 100"}},
        run_range_list,
        kShowsCluster},
