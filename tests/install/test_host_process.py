@@ -69,7 +69,7 @@ def working_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
 @pytest.mark.parametrize("mode", [
     "node_in_a_global", "scan_during_exit", "exit_with_running_nodes", "exit_in_a_callback",
     "change_directory", "signals", "child_exits", "child_starts_a_node", "restart_beside_a_worker",
-    "start_repeatedly", "closed_standard_descriptors", "exceptions",
+    "start_repeatedly", "closed_standard_descriptors", "exceptions", "taken_port_beside_forks",
 ])
 def test_Program_ExitsNormallyAndPrintsNothing(modes: Path, mode: str) -> None:
     assert run(modes, mode) == ""

@@ -46,10 +46,13 @@ Bound bind_to(const SocketAddress& address, SocketKind kind, bool dual_stack) {
     const int only_v6 = dual_stack ? 0 : 1;
     ::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &only_v6, sizeof only_v6);
   }
-  while (::bind(fd.get(), address.raw(), address.length) != 0) {
+  // The attempts are limited, because a program that forks regularly has always just forked.
+  constexpr int kAttemptsMax = 400;
+  for (int attempt = 1; ::bind(fd.get(), address.raw(), address.length) != 0; ++attempt) {
     const int error = errno;
     // A new child may still have the socket of a node that has just stopped.
-    if (error != EADDRINUSE || !has_just_forked()) return {UniqueFd(), error};
+    if (error != EADDRINUSE || !has_just_forked() || attempt == kAttemptsMax)
+      return {UniqueFd(), error};
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
   if (listens && ::listen(fd.get(), SOMAXCONN) != 0) return {UniqueFd(), errno};

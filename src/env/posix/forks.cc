@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -43,7 +44,7 @@ void after_fork_in_parent() ABSL_NO_THREAD_SAFETY_ANALYSIS {
 void after_fork_in_child() ABSL_NO_THREAD_SAFETY_ANALYSIS {
   Forks& state = forks();
   const int error = errno;
-  const UniqueFd placeholder(::open("/", O_PATH | O_CLOEXEC));
+  const UniqueFd placeholder = open_placeholder();
   for (size_t fd = 0; placeholder && fd < state.is_unshared.size(); ++fd) {
     if (state.is_unshared[fd]) ::dup3(placeholder.get(), static_cast<int>(fd), O_CLOEXEC);
   }
@@ -81,6 +82,8 @@ UniqueFd open_unshared(absl::FunctionRef<int()> open) {
   state.is_unshared[number] = true;
   return {fd, close_unshared};
 }
+
+UniqueFd open_placeholder() { return UniqueFd(::epoll_create1(EPOLL_CLOEXEC)); }
 
 bool has_just_forked() { return monotonic_now().ns < forks().child_starts_by_ns; }
 

@@ -24,4 +24,8 @@ bool has_just_forked();
 /// Higher in a child than in its parent.
 uint64_t fork_generation();
 
+/// A descriptor that only occupies its number. It needs no path, cannot be read or written, and
+/// gives a child that confines itself no access to any file.
+UniqueFd open_placeholder();
+
 }  // namespace multiraft::env

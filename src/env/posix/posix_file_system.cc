@@ -94,7 +94,7 @@ bool PosixFileSystem::release_reserved() {
 void PosixFileSystem::refill_reserve() {
   MutexLock lock(mutex_);
   while (reserve_.size() < kReservedDescriptors) {
-    UniqueFd fd = open_retrying("/", O_PATH);
+    UniqueFd fd = open_placeholder();
     if (!fd) return;
     reserve_.push_back(std::move(fd));
   }

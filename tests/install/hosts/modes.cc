@@ -200,6 +200,20 @@ void restart_beside_a_worker() {
   require(node.status());
 }
 
+void taken_port_beside_forks() {
+  node_in_a_global();
+  std::jthread forks([](const std::stop_token& token) {
+    await([&token] {
+      const pid_t child = fork();
+      if (child == 0) _exit(0);
+      return exit_status_of(child) != 0 || token.stop_requested();
+    });
+  });
+  Options other = keyspace_options("other");
+  other.listen = globals.node->address();
+  require(NodeHost::start(std::move(other)).status().code() == StatusCode::kUnavailable);
+}
+
 /// The worker prints the node's address, and lives until its input ends.
 void crash_beside_a_worker() {
   node_in_a_global();
@@ -237,8 +251,9 @@ void closed_standard_descriptors() {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) close(fd);
   node_in_a_global();
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    require((fcntl(fd, F_GETFL) & O_PATH) != 0);
-    require(write(fd, "text", 4) == -1 && errno == EBADF);
+    require(fcntl(fd, F_GETFD) != -1);
+    require(write(fd, "text", 4) == -1);
+    require(openat(fd, "etc", O_PATH) == -1);
   }
 }
 
@@ -305,6 +320,7 @@ int main(int argc, char** argv) {
       {"restart_beside_a_worker", restart_beside_a_worker},
       {"crash_beside_a_worker", crash_beside_a_worker},
       {"start_at_address", start_at_address},
+      {"taken_port_beside_forks", taken_port_beside_forks},
       {"start_repeatedly", start_repeatedly},
       {"closed_standard_descriptors", closed_standard_descriptors},
       {"exceptions", exceptions},
