@@ -45,8 +45,8 @@ def test_LongAndPaddedBody_IsLoggedWhole(node):
 
 
 def test_RepeatedFieldAndLongTarget_HideNothing(node):
-    status, (line,) = audit(node, "POST", "/mgmt/groups", b'{"x":1,"x":2,"GroupID":9,"IDs":[1]}')
-    assert (status, json.loads(line["body"])["GroupID"]) == (200, 9)
+    status, lines = audit(node, "POST", "/mgmt/groups", b'{"IDs":[],"GroupID":9,"IDs":[1]}')
+    assert (status, json.loads(lines[0]["body"])["GroupID"]) == (400, 9)
     target = f"/v1/nodes/5?wait={'0' * 2000}s&force=1"
     assert audit(node, "DELETE", target)[1][0]["request"] == f"DELETE {target}"
 

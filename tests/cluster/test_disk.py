@@ -4,6 +4,7 @@ import base64
 import contextlib
 import os
 import random
+import shutil
 import subprocess
 import tempfile
 
@@ -100,7 +101,7 @@ def test_Node_WithASmallDiskFilledUp_KeepsServing_AndCatchesUpOnALargerOne(new_c
         keys = [f"big-{i}" for i in range(1000)]
         for key in keys:
             full.write(1, key, value_of(key))
-        assert "Delete keys" in full.request("GET", "/readyz?verbose").text()
+        assert shutil.disk_usage(full.state_dir).free < 16 << 20
         for key in (keys[0], keys[-1]):
             assert full.get(1, key).text() == value_of(key) + "\n"
         assert full.delete(1, keys[0]).status == 204

@@ -58,8 +58,8 @@ std::string as_ascii_json(std::string_view text) {
 
 std::string audited_body(std::string_view body) {
   boost::json::value document;
-  // A repeated field is an error that still yields the document. It must be logged, because the
-  // original routes accept a body that repeats a field which they ignore.
+  // A repeated field is an error that still yields the document. It is logged, so that the
+  // line shows what the refused request has tried.
   const std::string wrong = api::parse_document(body, document);
   if (!wrong.empty() && document.is_null()) return "(not valid JSON)";
   redact_for_audit(document);
