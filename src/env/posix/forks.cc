@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
-#include <sys/epoll.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -83,7 +83,9 @@ UniqueFd open_unshared(absl::FunctionRef<int()> open) {
   return {fd, close_unshared};
 }
 
-UniqueFd open_placeholder() { return UniqueFd(::epoll_create1(EPOLL_CLOEXEC)); }
+UniqueFd open_placeholder() {
+  return UniqueFd(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK));
+}
 
 bool has_just_forked() { return monotonic_now().ns < forks().child_starts_by_ns; }
 
