@@ -138,6 +138,22 @@ TEST_F(WeakReplicaTest, ReadThatCannotBeForwarded_WaitsForTheFollower) {
   EXPECT_EQ(**value, "v");
 }
 
+TEST_F(WeakReplicaTest, StalledReplicaThatLosesItsLeader_ReturnsReadsAndWrites) {
+  set_disk_hung(1, true);
+  ASSERT_TRUE(hosts_.put(0, "k", "v").is_ok());
+  hosts_.pass(2 * SimHosts::kElectionNs);
+  for (const size_t other : {0u, 2u}) hosts_.cut(1, other, true);
+  ASSERT_TRUE(hosts_.until([&] { return !hosts_.status(1).raft.soft_state.leader; }));
+  EXPECT_TRUE(is_only_here(read(1, kMayForward).status));
+  std::optional<Status> written;
+  hosts_.host(1).write_within(kMayForward, SimHosts::kGroup, kv::encode_put("k", "w"),
+                              hosts_.host(1).executor(0),
+                              [&](const WriteResult& result) { written = result.status; });
+  ASSERT_TRUE(hosts_.until([&] { return written.has_value(); }, 2 * SimHosts::kHeartbeatNs));
+  EXPECT_TRUE(is_only_here(*written));
+  set_disk_hung(1, false);
+}
+
 TEST_F(WeakReplicaTest, BusyFollowerThatAppliesInSweeps_IsNotWeak) {
   for (int i = 0; i < 500; ++i) {
     ASSERT_TRUE(hosts_.put(0, "k", std::to_string(i)).is_ok());

@@ -165,9 +165,11 @@ void Replica::tick() {
   if (services_.disk_low()) cut_log();
   const env::MonotonicTime now = services_.now();
   const bool stalled = this->stalled();
-  // While the disk hangs its own vote does not become durable, so it could not win.
-  core_->set_electable(!stalled && !stopped());
   tick_weakness();
+  // While the disk hangs its own vote does not become durable, so it could not win. A follower that
+  // is far behind could, but would then delay all clients of the group. That holds only while it
+  // has a leader, so it never keeps the group from electing one.
+  core_->set_electable(!stalled && !stopped() && !announced_.is_weak);
   if (stalled) handle_disk_stall();
   hand_over_for_space();
   core_->tick();

@@ -26,10 +26,12 @@ bool Replica::follows() const {
   return core_->leader() != raft::kNoReplica && core_->leader() != replica();
 }
 
-// Without a leader, no other member is known to do better, so requests stay here.
+// Without a leader, no other member is known to do better, so requests stay here. But a stalled
+// replica may never hear of a leader again, for example because it cannot apply its own removal.
 bool Replica::lags_by(int64_t ns) const {
-  if (!follows()) return false;
-  return stalled() || lag_.lag_ns(services_.now(), services_.options().lag_ns_max()) >= ns;
+  if (core_->role() == raft::Role::kLeader) return false;
+  if (stalled()) return true;
+  return follows() && lag_.lag_ns(services_.now(), services_.options().lag_ns_max()) >= ns;
 }
 
 bool Replica::is_behind() const { return lags_by(services_.options().lag_ns_max()); }
@@ -39,7 +41,7 @@ bool Replica::is_weak() const {
 }
 
 Status Replica::behind_status() const {
-  MR_COVERAGE("replica that is behind leaves a read to its leader");
+  MR_COVERAGE("replica that is behind leaves a request to other members");
   if (stalled()) return only_here({StatusCode::kUnavailable, stall_status().message()});
   return only_here({StatusCode::kUnavailable, "node " + to_string(replica().node()) +
                                                   " is catching up with group " + to_string(id())});
@@ -47,9 +49,14 @@ Status Replica::behind_status() const {
 
 void Replica::tick_weakness() {
   const bool is_now_behind = is_behind();
+  const auto may_forward = [](const auto& request) { return request.patience.may_forward; };
   if (is_now_behind && !reads_.empty()) {
-    const auto may_forward = [](const PendingRead& read) { return read.patience.may_forward; };
     fail_reads(reads_.take_matching(may_forward), behind_status());
+  }
+  if (is_now_behind && !follows()) {
+    for (PendingWrite& write : writes_.take_waiting_if(may_forward)) {
+      write.done(WriteResult::failure(behind_status()));
+    }
   }
   announce_weakness((is_now_behind || stopped()) && is_weak());
 }
