@@ -362,7 +362,7 @@ TEST(TransactionModel, DeadTransaction_BehindManyThatAreRunning_IsSwept) {
   };
   std::vector<Transactions::Attempt> running;
   for (uint64_t attempt = 1; attempt <= 600; ++attempt) {
-    running.push_back(bank.world.coordinated.start(attempt));
+    running.push_back(bank.world.coordinated.prolong(attempt));
     begin("v" + std::to_string(attempt), attempt);
   }
   begin("z", 0);
