@@ -36,10 +36,10 @@ void stay_loaded() {
 }
 
 /// Otherwise a log could get the number 2, and the next error message would overwrite it. Reads and
-/// writes of a placeholder fail, as do those of a closed descriptor.
+/// writes of a placeholder fail like those of a closed descriptor.
 void occupy_standard_descriptors() {
   for (;;) {
-    UniqueFd lowest = open_placeholder();
+    UniqueFd lowest(::open("/dev/null", O_PATH | O_CLOEXEC));
     if (!lowest || lowest.get() > STDERR_FILENO) return;
     lowest.release();
   }

@@ -252,7 +252,7 @@ void closed_standard_descriptors() {
   node_in_a_global();
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     require(fcntl(fd, F_GETFD) != -1);
-    require(write(fd, "text", 4) == -1);
+    require(write(fd, "text", 4) == -1 && errno == EBADF);
     require(openat(fd, "etc", O_PATH) == -1);
   }
 }
