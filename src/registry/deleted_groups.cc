@@ -19,8 +19,9 @@ constexpr uint64_t kLongLeadWrites = uint64_t{1} << 40;
 /// The restore of a store that is ahead of the clock skips less than twice that, and the registry
 /// does not see it. This allows for two restores.
 constexpr uint64_t kHighStoreMargin = 4 * kLongLeadWrites;
-/// The commands that create and delete a group may get their times from different nodes.
-constexpr uint64_t kClockErrorMs = 10'000;
+/// The commands that create and delete a group may get their times from different nodes. This is
+/// more than a group is written to in the difference.
+constexpr uint64_t kClockErrorWrites = uint64_t{1} << 19;
 
 uint64_t revisions_per_ms(const GroupRecord& group) {
   return group.store ? kStoreRevisionsPerMs : kGroupRevisionsPerMs;
@@ -50,13 +51,18 @@ uint64_t last_revision_max(const RegistryView& view, const GroupRecord& group, u
   const uint64_t rate = revisions_per_ms(group);
   const uint64_t by_clock = clock_revision(now_ms, rate);
   const uint64_t jump = highest_jump(view, group, now_ms);
+  // A chosen revision may have been ahead of the clock at the time of a restore.
+  if (group.store && group.store->settings.first_revision + kHighStoreMargin > by_clock &&
+      group.store->settings.first_revision > 1) {
+    return jump + kHighStoreMargin;
+  }
   if (jump < by_clock) return by_clock;
   const bool is_high_store = group.store && jump - by_clock > kDayMs * rate;
   if (is_high_store) return jump + kHighStoreMargin;
   if (jump == group.floor && group.floor_ms != 0 && group.floor_ms <= now_ms) {
     // A fixed step would add up if a number is reused often, and the clock would never catch up.
     // No group is written to half as fast as the clock rises (kv/revision_floor.h).
-    return jump + (now_ms - group.floor_ms + kClockErrorMs) * rate / 2;
+    return jump + (now_ms - group.floor_ms) * rate / 2 + kClockErrorWrites;
   }
   return jump + (jump - by_clock > kDayMs * rate ? kLongLeadWrites : kStepMs * rate);
 }

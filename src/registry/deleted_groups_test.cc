@@ -106,6 +106,22 @@ TEST_F(GroupFloors, StoreWithAChosenHighRevision_ConcernsOnlyItsNumberAndPort) {
     group.store = StoreRecord{{.port = port}};
     EXPECT_EQ(apply_(CreateGroups{{group}, kNowMs}).groups.at(0).code, RegistryCode::kConflict);
   }
+  NewGroup restored{GroupId(7), {{NodeId(1), Place::kVoter}}};
+  restored.store = StoreRecord{{.port = 2379}};
+  restored.store->restoring = true;
+  EXPECT_EQ(apply_(CreateGroups{{restored}, kNowMs}).groups.at(0).code, RegistryCode::kOk);
+}
+
+TEST_F(GroupFloors, StoreJustAheadOfTheClock_IsFollowedAboveARestore_AlsoAtItsFormerPort) {
+  constexpr uint64_t kChosen = clock_revision(kNowMs + 3'600'000, kStoreRevisionsPerMs);
+  constexpr uint64_t kAfterARestore = kChosen + (uint64_t{1} << 41);
+  create(7, kNowMs, 2379, kChosen);
+  ChangeStore move{GroupId(7), {}};
+  move.change.port = 2380;
+  ASSERT_TRUE(apply_(move).changed);
+  EXPECT_GT(create(8, kNowMs, 2379), kAfterARestore);
+  remove(7, kNowMs + 7'200'000);
+  EXPECT_GT(create(7, kNowMs + 7'200'000, 2381), kAfterARestore);
 }
 
 TEST_F(GroupFloors, AfterAStartFromCopies_EveryNumberGetsOne) {

@@ -134,7 +134,10 @@ NewGroupOutcome Registry::create(const NewGroup& wanted, uint64_t now_ms) {
   GroupRecord identity;
   identity.id = id;
   identity.store = wanted.store;
-  const uint64_t floor = floor_of_new_group(*view_, identity, now_ms);
+  uint64_t floor = floor_of_new_group(*view_, identity, now_ms);
+  // A restore continues above the revisions of its backup, and must always be possible.
+  if (wanted.store && wanted.store->restoring)
+    floor = std::min(floor, StoreSettings::kFirstRevisionMax);
   if (wanted.store && floor > StoreSettings::kFirstRevisionMax) {
     return refused(
         conflict("an earlier store with this number or port has used up the revisions: "

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "base/limits.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
@@ -38,6 +39,14 @@ RegistryOutcome Registry::run(const ChangeStore& c) {
   c.change.apply_to(*group.store);
   if (group == *found) return nothing_to_do();
   MR_RETURN_IF_ERROR(judge_store(c.group, group.store->settings));
+  // For the clients of its former port, the store is now deleted.
+  const bool may_be_high = found->floor != 0 || found->store->settings.first_revision > 1;
+  if (may_be_high && group.store->settings.port != found->store->settings.port &&
+      has_feature(view_->cluster_version(), Feature::kGroupFloors)) {
+    auto deleted =
+        std::make_shared<const DeletedGroups>(after_deletion(*view_, *found, found->floor_ms));
+    edit().deleted_groups_ = std::move(deleted);
+  }
   group.store->version = new_lasting_version();
   edit().put_group(std::move(group));
   return done();
