@@ -21,7 +21,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!keyspace::is_question(bytes)) return 0;
 
   keyspace::Transactions node;
-  const keyspace::Transactions::Attempt running = node.start(1);
+  const keyspace::Transactions::Attempt running = node.prolong(1);
   const auto table = std::make_shared<kv::TxnTable>(GroupId(1), &node.tables());
   kv::TxnRows rows;
   for (uint64_t i = 0; i <= kListedMax; ++i) {
