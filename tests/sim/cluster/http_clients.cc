@@ -160,11 +160,9 @@ bool HttpClients::are_released(std::string& missing) {
   if (event_bytes < kChargedBytesMin) event_bytes = 0;
   for (const uint64_t id : machines_.serving()) {
     const http::ConnectionLoad load = machines_.node(id).front_door().load();
-    uint64_t request_bytes = machines_.node(id).work_memory().request_bytes;
+    const uint64_t request_bytes = machines_.node(id).work_memory().request_bytes;
     std::string tenants;
-    // A node keeps its part of a watch for two minutes after the watching node has crashed.
     for (const admission::TenantStats& tenant : machines_.node(id).stats().tenants) {
-      if (tenant.label == "peers") request_bytes -= tenant.memory_bytes;
       if (tenant.memory_bytes > 0)
         tenants += "; " + tenant.label + ": " + std::to_string(tenant.memory_bytes);
     }

@@ -9,6 +9,7 @@
 #include "cut_drill.h"
 #include "history_clients.h"
 #include "key_watchers.h"
+#include "keyspace/watch/poll_server.h"
 #include "log_space_judge.h"
 #include "merge_drill.h"
 #include "node_judge.h"
@@ -36,7 +37,9 @@ namespace {
 /// retries, whose intervals grow.
 constexpr int64_t kRecoveryElections = 300;
 /// A request whose client has left may still wait for another node.
-constexpr int64_t kReleaseNs = keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs;
+/// A node also keeps its part of a watch for a while after the watching node has crashed.
+constexpr int64_t kReleaseNs = keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs +
+                               keyspace::PollServer::kWaitNs + keyspace::PollServer::kIdleNs;
 
 class World {
  public:
