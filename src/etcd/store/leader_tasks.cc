@@ -80,12 +80,8 @@ void LeaderTasks::configure() {
   if (!may_begin(configuring_, kAtOnce)) return;
   const mvcc::Settings settings{record.id, record.epoch, record.version,
                                 record.settings.quota_bytes};
-  const auto view = context_.node.registry();
-  const registry::GroupRecord* const group = view->group(group_);
-  // Without the record the floor is unknown. The store is about to be closed then.
-  if (group == nullptr || !group->store || group->store->id != record.id) return;
   const auto first_revision =
-      static_cast<int64_t>(std::max(record.settings.first_revision, group->floor));
+      static_cast<int64_t>(std::max(record.settings.first_revision, status_.floor));
   // Either clock may be behind, and only a revision that is too low misleads clients.
   const int64_t now_ms =
       std::max<int64_t>({context_.env.clock().wall_ns(), context_.node.cluster_time_ns(), 0}) /

@@ -19,6 +19,7 @@ namespace multiraft::etcd {
 /// This replica's current view of its store. Store updates it, and everything else only reads it.
 struct StoreStatus {
   registry::StoreRecord record;
+  uint64_t floor = 0;  ///< See registry::GroupRecord::floor.
   mvcc::Meta meta;
   LeaseTable leases;
   bool is_loaded = false;  ///< `meta` and `leases` have been read from the state.

@@ -57,6 +57,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void load();
   /// A snapshot has replaced the state.
   void on_replaced();
+  /// Call this before load().
+  void set_floor(uint64_t floor) { status_.floor = floor; }
   void set_record(const registry::StoreRecord& record);
   void on_leadership(ReplicaId leader, Term term);
   /// A replica that is stalled applies nothing, so it is treated as having no leader.

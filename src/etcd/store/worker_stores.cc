@@ -111,6 +111,7 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
                                        kv::reader_of(*permit.state_machine));
   const auto [leader, term] = slot.leadership.value_or(std::pair(permit.leader, permit.term));
   slot.store->on_leadership(leader, term);
+  slot.store->set_floor(view->group(group)->floor);
   slot.store->set_stalled(is_stalled_);
   slot.store->set_tied(is_tied(*view, group, context_.node.id));
   slot.store->load();
