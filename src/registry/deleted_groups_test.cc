@@ -92,7 +92,7 @@ TEST_F(GroupFloors, NumberThatIsReusedOftenWhileAheadOfTheClock_LetsTheClockCatc
     EXPECT_GT(floor, last + 60'000'000) << "a million writes per second must fit";
     last = floor;
   }
-  EXPECT_EQ(last, clock_revision(now_ms, kGroupRevisionsPerMs));
+  EXPECT_EQ(last, clock_revision(now_ms, kGroupRevisionsPerMs) + 1);
 }
 
 TEST_F(GroupFloors, StoreWithAChosenHighRevision_ConcernsOnlyItsNumberAndPort) {

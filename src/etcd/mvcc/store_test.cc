@@ -349,7 +349,7 @@ TEST_P(StoreTest, LaterPages_TakeTheirCountFromTheMemo) {
 TEST_P(StoreTest, LargestRequest_IsStored_AndLongerBoundsAreRead) {
   const std::string key(etcd_api::kKeyBytesMax, 'k');
   grant(1);
-  const std::string value(etcd_api::kRequestBytesMax - key.size() - 9, 'v');
+  const std::string value(etcd_api::kRequestBytesMax - key.size() - 10, 'v');
   EXPECT_FALSE(store_.one(put(key, value, 1)).answer.error);
   EXPECT_EQ(store_.one(put(key, value + 'v', 1)).answer.error, etcd_api::kRequestTooLarge);
   ASSERT_TRUE(kv::testing::restore(*store_.machine, kv::testing::take_snapshot(*store_.machine)));

@@ -496,6 +496,8 @@ TEST_P(IndexCosts, RowOfTheTable_ThatIsLost_FailsTheCommand_InsteadOfExecutingIt
 
 TEST_P(IndexCosts, Prefetch_AfterAnIdleHour_LeavesNothingForApplyToRead) {
   restart();
+  // A compaction would replace the files whose blocks the prefetch has cached.
+  ASSERT_TRUE(db_of(*engine_).WaitForCompact({}).ok());
   const WallTime later = time_of(written_) + uint64_t{1'000} * limits::kIdempotencySeconds;
   const SharedBytes entry =
       testing::as_entry(with_stamp(encode_put("k", "v", {.token = "late"}), {later}), later);
