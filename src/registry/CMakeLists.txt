@@ -12,7 +12,7 @@ mr_module(registry COLD
           codec_feeds.cc digests.cc precondition.cc
           key_table.cc registry_keys.cc node_choice.cc registry_zones.cc registry_requesters.cc
           successors.cc registry_successors.cc registry_epochs.cc registry_fences.cc
-          deleted_groups.cc replica_trust.cc codec_groups.cc codec_import.cc
+          deleted_groups.cc saved_history.cc replica_trust.cc codec_groups.cc codec_import.cc
   DEPS mr_auth mr_placement mr_base absl::flat_hash_map)
 
 mr_test(registry_test

@@ -1,11 +1,8 @@
 #pragma once
 // What the registry in a backup keeps of epochs, recoveries, lost keys and former ports.
 
-#include <string>
 #include <vector>
 
-#include "base/bytes.h"
-#include "base/feature.h"
 #include "registry/recovery_marks.h"
 #include "registry/view.h"
 
@@ -25,18 +22,9 @@ inline bool has_history_to_save(const RegistryView& view) {
 
 /// A restore needs the marks to tell that its backup was saved after the loss of a range. Readers
 /// of 0.5.0 compute the version themselves, and do not count the marks.
-inline bool needs_marks(const RegistryView& view, const RecoveryMarks& marks) {
-  if (!has_feature(view.cluster_version(), Feature::kAcceptedLosses)) return false;
-  std::string bytes;
-  ByteWriter out(bytes);
-  marks.write(out);
-  return bytes.find_first_not_of('\0') != std::string::npos;
-}
+bool needs_marks(const RegistryView& view, const RecoveryMarks& marks);
 
 /// Readers of 0.5.0 do not count these either.
-inline bool needs_former_ports(const RegistryView& view) {
-  return has_feature(view.cluster_version(), Feature::kRestoredPorts) &&
-         !view.former_ports().all().empty();
-}
+bool needs_former_ports(const RegistryView& view);
 
 }  // namespace multiraft::registry
