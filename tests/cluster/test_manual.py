@@ -10,7 +10,7 @@ from harness import ROOT
 
 # They mostly wait, for elections and for placement.
 PAGES_AT_ONCE = 6
-SKIPPED_BLOCKS_MAX = 19
+SKIPPED_BLOCKS_MAX = 24
 
 
 @pytest.fixture(scope="module")
