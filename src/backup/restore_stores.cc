@@ -273,7 +273,7 @@ void Restorer::collect_ports(const registry::RegistryView& saved) {
 
 Status Restorer::reserve_ports() {
   std::vector<uint32_t> ports = saved_ports_.all();
-  // The registry remembers the port of a restored store by itself.
+  // The registry records the port of a restored store automatically.
   for (const auto& [group, settings] : stores_) std::erase(ports, settings.port);
   if (ports.empty()) return Status::ok();
   const auto version = ask_cluster_version(client_);

@@ -262,8 +262,8 @@ Result<std::shared_ptr<MemoryBudget>> RestHandler::share_for_body(const http::Re
   return account.memory();
 }
 
-// Clients without credentials cannot be told apart, so they have no share. Another node reuses its
-// connections for all users, and divides them itself.
+// The node cannot distinguish clients without credentials, so they have no share. Another node
+// reuses its connections for all users, and divides them itself.
 Result<std::shared_ptr<const void>> RestHandler::place_for_connection(const http::RequestHead& head,
                                                                       const env::Peer& peer) {
   if (!gate_ || peer.is_node) return std::shared_ptr<const void>();

@@ -189,7 +189,7 @@ def test_WrongLeaderThatCannotBeReplacedYet_HandsOver_AndServesNothing(new_clust
     assert cluster[1].ask("POST", "/v1/groups", {"id": 7, "members": [1]}).status == 201
     absent.start().wait_ready().kill()
     del cluster.nodes[absent.id]
-    # As in a split or a merge, the registry replaces nobody while this change is under way.
+    # As in a split or a merge, the registry replaces nobody while this change is in progress.
     change = cluster[1].ask("PUT", f"/v1/groups/{group}/members?wait=0s&force", [1, 2, 3, 4])
     assert change.status == 202, change
     victim = cluster.leader(group)

@@ -52,7 +52,7 @@ class CredentialSource {
   /// `env` outlives it.
   CredentialSource(env::Environment& env, CredentialOrigin origin)
       : env_(env), origin_(std::move(origin)) {}
-  /// Waits for a renewal that is under way.
+  /// Waits for a renewal that is in progress.
   ~CredentialSource();
 
   /// Blocks for a fetch at first, and once the credentials have expired. After half of their

@@ -73,7 +73,7 @@ int64_t Sweeper::suspect_ns() const {
   return ranges_.peers.time_limit_ns(kSuspectNs, kLockRoundTrips);
 }
 
-// An abort fails only after seconds, and few are under way at a time. So one failure counts for all
+// An abort fails only after seconds, and few run at the same time. So one failure counts for all
 // old transactions of that home, and so does a silent majority. The marks are made again each time,
 // which ends them as soon as the home is back.
 void Sweeper::mark_stuck(const std::vector<std::shared_ptr<kv::TxnTable>>& tables) {
