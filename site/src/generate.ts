@@ -1,11 +1,11 @@
-// Writes the site with Eleventy.
+// Writes the pages, pictures and assets of the site.
 
 import fs from "node:fs";
-import { dirname, join, posix, relative } from "node:path";
-import Eleventy from "@11ty/eleventy";
+import { dirname, join, posix } from "node:path";
+import nunjucks from "nunjucks";
 import { collect, type Page } from "./collect";
 import { brokenLinks } from "./links";
-import { markdown, textOf } from "./markdown";
+import { render, textOf } from "./markdown";
 import { type Chapter, chaptersOf, type Item, itemOf } from "./navigation";
 import { fileOf, INDEX, Refusal, type Source, urlOf } from "./page";
 import { searchScript } from "./search_index";
@@ -53,42 +53,25 @@ function frameOf(page: Page, chapters: Chapter[]): object {
   };
 }
 
-function copy(from: string, to: string): void {
-  fs.mkdirSync(dirname(to), { recursive: true });
-  fs.writeFileSync(to, fs.readFileSync(from));
+function writeFile(path: string, content: string | Buffer): void {
+  fs.mkdirSync(dirname(path), { recursive: true });
+  fs.writeFileSync(path, content);
 }
 
-async function write({ root, generated, version }: Input, out: string): Promise<number> {
+const copy = (from: string, to: string): void => writeFile(to, fs.readFileSync(from));
+
+function write({ root, generated, version }: Input, out: string): number {
   const { pages, pictures } = collect(root, generated);
   const index = pages.get(INDEX);
   if (!index) throw new Refusal(`${root} has no ${INDEX}, from which the navigation is made`);
   const chapters = chaptersOf(index, pages);
 
-  const eleventy = new Eleventy(relative(".", join(SITE, "theme")), relative(".", out), {
-    quietMode: true,
-    configPath: false,
-    config(configuration) {
-      configuration.setTemplateFormats(["md"]);
-      configuration.setIncludesDirectory(".");
-      // Given the whole parser, Eleventy would turn off the code blocks that are indented.
-      configuration.setLibrary("md", { render: markdown.render.bind(markdown) });
-      for (const page of pages.values()) {
-        const { path, symbols } = page;
-        configuration.addTemplate(`${fileOf(path)}.md`, page.markdown, {
-          layout: "layout.njk",
-          permalink: fileOf(path),
-          // Braces in a page are text, such as those of Prometheus's templates.
-          templateEngineOverride: "md",
-          source: { path, symbols },
-          version,
-          frame: frameOf(page, chapters),
-        });
-      }
-    },
-  });
-  eleventy.disableLogger();
-  await eleventy.write();
-
+  const theme = new nunjucks.Environment(new nunjucks.FileSystemLoader(join(SITE, "theme")),
+    { autoescape: true, throwOnUndefined: true });
+  for (const page of pages.values()) {
+    const context = { version, frame: frameOf(page, chapters), content: render(page, page.tokens) };
+    writeFile(join(out, fileOf(page.path)), theme.render("layout.njk", context));
+  }
   for (const path of pictures) copy(join(root, path), join(out, path));
   for (const [to, from] of Object.entries(ASSETS)) copy(join(SITE, from), join(out, to));
   fs.writeFileSync(join(out, SEARCH_INDEX), searchScript(pages.values()));
@@ -100,13 +83,13 @@ async function write({ root, generated, version }: Input, out: string): Promise<
 }
 
 /** Replaces `out` only if the new site has no broken link. Returns the number of pages. */
-export async function generate(input: Input, out: string): Promise<number> {
+export function generate(input: Input, out: string): number {
   const isReplaceable = !fs.existsSync(out) || fs.existsSync(join(out, SEARCH_INDEX)) ||
     (fs.statSync(out).isDirectory() && fs.readdirSync(out).length === 0);
   if (!isReplaceable) throw new Refusal(`${out} is not an earlier site; choose a new directory`);
   fs.mkdirSync(dirname(out), { recursive: true });
   using work = fs.mkdtempDisposableSync(`${out}.`);
-  const count = await write(input, join(work.path, "site"));
+  const count = write(input, join(work.path, "site"));
   fs.rmSync(out, { recursive: true, force: true });
   fs.renameSync(join(work.path, "site"), out);
   return count;

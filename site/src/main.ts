@@ -23,7 +23,7 @@ try {
   // The first section of the changelog is always that of the current version.
   const changelog = fs.readFileSync(join(root, "CHANGELOG.md"), "utf8");
   const [, version = ""] = /^## (.*)/m.exec(changelog) ?? [];
-  const count = await generate({ root, generated, version }, out);
+  const count = generate({ root, generated, version }, out);
   console.log(`${count} pages; open ${join(out, "index.html")}`);
 } catch (error) {
   if (!(error instanceof Refusal)) throw error;

@@ -20,10 +20,13 @@ for (const [name, language] of Object.entries(LANGUAGES)) hljs.registerLanguage(
 /** The rules get the source from the caller of parse() and render(). */
 const sourceOf = (env?: Env): Source => env?.source as Source;
 
-export const markdown = new MarkdownIt({ html: true });
+const markdown = new MarkdownIt({ html: true });
 const { escapeHtml } = markdown.utils;
 
 export const parse = (source: Source): Token[] => markdown.parse(source.markdown, { source });
+
+export const render = (source: Source, tokens: Token[]): string =>
+  markdown.renderer.render(tokens, markdown.options, { source });
 
 export const attributeOf = (token: Token | undefined, name: string): string =>
   String(token?.attrGet(name) ?? "");

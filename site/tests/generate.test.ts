@@ -15,13 +15,13 @@ class Manual {
   readonly root = fs.mkdtempSync(join(scratch, "manual "));
   readonly out = join(this.root, "out");
 
-  async build(files: Record<string, string>): Promise<this> {
+  build(files: Record<string, string>): this {
     const all = { "README.md": "# Home", "docs/README.md": "# Index", ...files };
     for (const [path, text] of Object.entries(all)) {
       fs.mkdirSync(dirname(join(this.root, path)), { recursive: true });
       fs.writeFileSync(join(this.root, path), text);
     }
-    await generate({ root: this.root, generated: [], version: "1.0" }, this.out);
+    generate({ root: this.root, generated: [], version: "1.0" }, this.out);
     return this;
   }
 
@@ -30,15 +30,15 @@ class Manual {
   }
 }
 
-test("every broken link is reported with its page, and the earlier site stays", async () => {
-  const manual = await new Manual().build({ "docs/a.md": "# Earlier" });
+test("every broken link is reported with its page, and the earlier site stays", () => {
+  const manual = new Manual().build({ "docs/a.md": "# Earlier" });
   const links = [
     "[1](gone.md)", "[2](README.md#gone)", "[3](#absent)", "![4](gone.png)", "[5](../../up.md)",
     "![6](https://example.com/a.png)", "[7](site:api/gone.md)", "[8][name]", "[9](100%.md)",
     "[fine](https://example.com)", "\n[name]: named.md",
   ];
   const broken = { "docs/a.md": `# A\n${links.join("\n")}` };
-  await assert.rejects(manual.build(broken), (error: Error) => {
+  assert.throws(() => manual.build(broken), (error: Error) => {
     assert.deepEqual(error.message.split("\n").slice(1).map((line) => line.split(";")[0]), [
       "there is no docs/gone.html",
       "docs/index.html has no heading #gone",
@@ -55,8 +55,8 @@ test("every broken link is reported with its page, and the earlier site stays", 
   assert.match(manual.read("docs/a.html"), /Earlier/);
 });
 
-test("a page that is added to the index appears in the navigation", async () => {
-  const manual = await new Manual().build({
+test("a page that is added to the index appears in the navigation", () => {
+  const manual = new Manual().build({
     "docs/README.md": "# Index\n## Use\n|a|b|\n|-|-|\n|[New](use/new.md)|see [this](b.md)|",
     "docs/use/new.md": "# A new page",
     "docs/b.md": "# Title of B",
@@ -66,8 +66,8 @@ test("a page that is added to the index appears in the navigation", async () => 
   assert.match(navigation, /"nested"><a href="b.html" aria-current="page">Title of B</);
 });
 
-test("pages mean what they mean on GitHub", async () => {
-  const manual = await new Manual().build({
+test("pages mean what they mean on GitHub", () => {
+  const manual = new Manual().build({
     "docs/a.md": [
       "# A", "## `-a_b`, C++ & [more](#a)", "## Twice", "## Twice", '<a id="old"></a>',
       "[1](#-a_b-c--more) [2](#twice-1) [3](#old) [4](../main.cc) [5](../src/)",
@@ -83,9 +83,9 @@ test("pages mean what they mean on GitHub", async () => {
   assert.match(manual.read("src.html"), /part\.h/);
 });
 
-test("a directory with other files is not replaced", async () => {
+test("a directory with other files is not replaced", () => {
   const manual = new Manual();
-  await assert.rejects(manual.build({ "out/mine": "kept" }), /choose a new directory/);
+  assert.throws(() => manual.build({ "out/mine": "kept" }), /choose a new directory/);
   assert.equal(manual.read("mine"), "kept");
 });
 
