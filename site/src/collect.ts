@@ -3,8 +3,9 @@
 import fs from "node:fs";
 import { join, posix } from "node:path";
 import type { Token } from "markdown-it";
-import { attributeOf, parse, textOf } from "./markdown";
+import { parse } from "./markdown";
 import { HOME, INDEX, isPicture, resolve, type Source } from "./page";
+import { attributeOf, textOf } from "./tokens";
 
 export interface Page extends Source {
   title: string;

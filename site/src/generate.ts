@@ -5,10 +5,11 @@ import { dirname, join, posix } from "node:path";
 import nunjucks from "nunjucks";
 import { collect, type Page } from "./collect";
 import { brokenLinks } from "./links";
-import { render, textOf } from "./markdown";
+import { render } from "./markdown";
 import { type Chapter, chaptersOf, type Item, itemOf } from "./navigation";
 import { fileOf, INDEX, Refusal, type Source, urlOf } from "./page";
-import { searchScript } from "./search_index";
+import { searchScript } from "./search/passages";
+import { textOf } from "./tokens";
 
 /** The bundles of this code are in site/generated. */
 const SITE = dirname(import.meta.dirname);

@@ -13,6 +13,8 @@ import typescript from "highlight.js/lib/languages/typescript";
 import yaml from "highlight.js/lib/languages/yaml";
 import MarkdownIt, { type Env, type Token } from "markdown-it";
 import { resolve, type Source, urlOf } from "./page";
+import { describeTables } from "./tables";
+import { attributeOf, namesAt, textOf } from "./tokens";
 
 const LANGUAGES = { bash, cmake, cpp, go, ini, json, nginx, python, typescript, yaml };
 for (const [name, language] of Object.entries(LANGUAGES)) hljs.registerLanguage(name, language);
@@ -28,28 +30,12 @@ export const parse = (source: Source): Token[] => markdown.parse(source.markdown
 export const render = (source: Source, tokens: Token[]): string =>
   markdown.renderer.render(tokens, markdown.options, { source });
 
-export const attributeOf = (token: Token | undefined, name: string): string =>
-  String(token?.attrGet(name) ?? "");
-
-/** The text of an inline token without its markup. */
-export function textOf(inline: Token | undefined): string {
-  return (inline?.children ?? []).map(({ type, content }) =>
-    type.endsWith("break") ? " " : type === "html_inline" ? "" : content).join("");
-}
-
 /** Unlike in prose, case matters in the name of a symbol. */
 export const symbolAnchor = (name: string): string =>
   name.replaceAll("::", ".").replace(/[^\w.]+/g, "-").replace(/^-|-$/g, "");
 
 const headingAnchor = (text: string): string =>
   text.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
-
-/** The flag, code or field that a list item or a table row defines: it begins with that name. */
-export function termAt(tokens: Token[], i: number): string | undefined {
-  if (!["list_item_open", "tr_open"].includes(tokens[i]?.type ?? "")) return undefined;
-  const first = tokens[i + 2]?.children?.find(({ content }) => content);
-  return first?.type === "code_inline" && /^[-\w]/.test(first.content) ? first.content : undefined;
-}
 
 markdown.core.ruler.push("anchors", ({ tokens, env }) => {
   const anchorOf = sourceOf(env).symbols ? symbolAnchor : headingAnchor;
@@ -61,11 +47,13 @@ markdown.core.ruler.push("anchors", ({ tokens, env }) => {
     token.attrSet("id", id);
   };
   tokens.forEach((token, i) => {
-    const term = termAt(tokens, i);
+    const [term] = namesAt(tokens, i);
     if (token.type === "heading_open") name(token, anchorOf(textOf(tokens[i + 1])));
     else if (term) name(token, `term-${symbolAnchor(term)}`);
   });
 });
+
+markdown.core.ruler.push("tables", ({ tokens }) => describeTables(tokens));
 
 const { rules } = markdown.renderer;
 
@@ -85,7 +73,11 @@ rules.link_open = (tokens, i, _options, env) =>
 
 rules.image = (tokens, i, _options, env) => {
   const url = localUrl(sourceOf(env), attributeOf(tokens[i], "src"));
-  return `<img src="${escapeHtml(url)}" alt="${escapeHtml(textOf(tokens[i]))}">`;
+  const picture = `<img src="${escapeHtml(url)}" alt="${escapeHtml(textOf(tokens[i]))}">`;
+  const isInLink = tokens.slice(0, i).findLast(({ tag }) => tag === "a")?.type === "link_open";
+  return isInLink
+    ? picture
+    : `<a href="${escapeHtml(url)}" title="Open at full size">${picture}</a>`;
 };
 
 rules.heading_close = (tokens, i) => {
@@ -95,8 +87,15 @@ rules.heading_close = (tokens, i) => {
 };
 
 // Wide tables and code scroll, which the keyboard can do only if they take the focus.
-rules.table_open = () => '<div class="table" tabindex="0"><table>\n';
+rules.table_open = (tokens, i, _options, _env, renderer) =>
+  `<div class="table" tabindex="0"><table${renderer.renderAttrs(tokens[i] as Token)}>\n`;
 rules.table_close = () => "</table></div>\n";
+
+// A browser does not break a path or JSON, so a long request would take the width of its table.
+rules.code_inline = (tokens, i) => {
+  const parts = (tokens[i]?.content ?? "").split(/(?<=[\w}])(?=[/?&]\S)|(?<=,)(?=")/);
+  return `<code>${parts.map((part) => escapeHtml(part)).join("<wbr>")}</code>`;
+};
 
 /** Links the types in a signature, so that a reader gets from a method to its options. */
 function linkSymbols(html: string, source: Source): string {

@@ -1,8 +1,8 @@
 // Derives the navigation from the index of the manual, so that there is no second list of pages.
 
 import type { Page } from "./collect";
-import { attributeOf, textOf } from "./markdown";
 import { resolve } from "./page";
+import { attributeOf, textOf } from "./tokens";
 
 export interface Item {
   path: string;

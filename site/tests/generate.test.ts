@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { parseFiles } from "../src/api/syntax";
 import { generate } from "../src/generate";
+import { finderOf } from "./finder_of";
 
 const scratch = fs.mkdtempSync(join(tmpdir(), "multiraft-site-"));
 after(() => fs.rmSync(scratch, { recursive: true }));
@@ -81,6 +82,30 @@ test("pages mean what they mean on GitHub", () => {
   assert.doesNotMatch(html, /test: hidden/);
   assert.match(manual.read("main.cc.html"), /&lt;vector&gt;/);
   assert.match(manual.read("src.html"), /part\.h/);
+});
+
+test("a picture links to its file, unless it is the text of another link", () => {
+  const html = new Manual().build({
+    "docs/a.md": "# A\n[![1](p.png)](README.md) ![2](p.png)",
+    "docs/p.png": "",
+  }).read("docs/a.html");
+  assert.match(html, /<a href="index.html"><img [^>]*><\/a> <a href="p.png"[^>]*><img /);
+});
+
+test("the search finds each name of a row, and the words of a comment that is not shown", () => {
+  const manual = new Manual().build({
+    "docs/a.md": [
+      "# A", "|status|codes|meaning|\n|-|-|-|\n|404|`gone`, `absent`|`Allow` is not set|",
+      "## B", "<!-- search: aubergine -->", "An eggplant.",
+    ].join("\n\n"),
+  });
+  const find = finderOf(manual.out);
+  const urls = (query: string): string[] => find(query).map(({ url }) => url);
+  assert.deepEqual(urls("404"), ["docs/a.html#term-gone"]);
+  assert.equal(find("absent")[0]?.heading, "absent");
+  assert.notEqual(find("Allow")[0]?.heading, "Allow");
+  assert.deepEqual(urls("aubergine"), ["docs/a.html#b"]);
+  assert.doesNotMatch(manual.read("docs/a.html"), /aubergine/);
 });
 
 test("a directory with other files is not replaced", () => {
