@@ -95,8 +95,12 @@ def test_Reference_HasEveryMetricOfTheSources():
 
 
 @pytest.mark.smoke
-def test_PictureOfTheArchitecture_HasEveryModuleOnce():
-    table = (ROOT / "ARCHITECTURE.md").read_text().split("| module |")[1].split("\n\n")[0]
-    rows = re.findall(r'"monospace">(.*?)<', (ROOT / "docs/pictures/modules.svg").read_text())
-    drawn = re.findall(r"[\w/]+", " ".join(rows))
-    assert sorted(drawn) == sorted(re.findall(r"^\| `(.*?)`", table, re.M))
+def test_PictureOfTheArchitecture_HasTheModulesOfEachPart():
+    page = (ROOT / "ARCHITECTURE.md").read_text()
+    tables = re.findall(r"^### ([^\n]*)\n\n\| module \|(.*?)\n\n", page, re.M | re.S)
+    listed = {part: sorted(re.findall(r"^\| `(.*?)`", rows, re.M)) for part, rows in tables}
+    drawn = {}
+    for box in (ROOT / "docs/pictures/modules.svg").read_text().split('bold">')[1:]:
+        rows = re.findall(r'"monospace">(.*?)<', box)
+        drawn[box.partition("<")[0]] = sorted(re.findall(r"[\w/]+", " ".join(rows)))
+    assert drawn and drawn == listed
