@@ -18,7 +18,9 @@ INSTALLED = HELM.exists()
 MISSING = "needs Helm: install micromamba, and run scripts/deps"
 
 CHART = ROOT / "packaging/chart"
-MANUAL = (ROOT / "docs/operate/containers.md").read_text()
+PAGES = ("operate/containers.md", "operate/kubernetes-secrets.md", "operate/kubernetes-backups.md",
+         "reference/kubernetes.md")
+MANUAL = "".join((ROOT / "docs" / page).read_text() for page in PAGES)
 (VALUES_OF_MANUAL,) = map(yaml.safe_load, re.findall(r"```yaml\n(.*?)```", MANUAL, re.S))
 # Without a control plane, Helm only gets commands that connect to nothing.
 OFFLINE = {"KUBECONFIG": os.devnull}

@@ -1,4 +1,4 @@
-"""Majorities that are lost for good: docs/operate/disaster-recovery.md, as it is written."""
+"""Majorities that are lost for good: docs/operate/lost-majority.md, as it is written."""
 
 import shutil
 import subprocess
