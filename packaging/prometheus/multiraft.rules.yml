@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Part of the cluster does not serve requests'
-          description: 'multiraftctl health names the cause and the command that resolves it; see docs/operate/health.md, "Problems"'
+          description: 'multiraftctl health names the cause and the command that resolves it; if nodes are down, see docs/operate/lost-majority.md'
       - alert: MultiraftUnhealthy
         expr: >-
           min without (instance, pod, status) (multiraft_health_status{status="ok"}) == 0
@@ -47,7 +47,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Prometheus finds no node of the cluster'
-          description: 'Start the nodes, or correct the service discovery of the job "multiraft"'
+          description: 'Start the nodes, or correct the service discovery of the job "multiraft"; if all nodes are lost, see docs/operate/lost-cluster.md'
       - alert: MultiraftNodeDown
         expr: >-
           up{job="multiraft"} == 0
@@ -76,7 +76,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} groups on {{ $labels.instance }} know no leader'
-          description: 'multiraftctl health says which nodes are missing'
+          description: 'multiraftctl health says which nodes are missing; see docs/operate/lost-majority.md'
       - alert: MultiraftReplicasStopped
         expr: >-
           multiraft_replicas_stopped > 0
@@ -103,7 +103,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: writes are refused'
-          description: 'Free disk space; see docs/operate/disks.md, "A full disk"'
+          description: 'Free disk space; see docs/operate/full-disk.md'
       - alert: MultiraftDiskWillBeFull
         expr: >-
           predict_linear(multiraft_disk_free_bytes[6h], 86400) < 1e9
@@ -112,7 +112,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day'
-          description: 'Free disk space, or move groups to other nodes'
+          description: 'Free disk space, or move groups to other nodes; see docs/operate/full-disk.md'
       - alert: MultiraftDiskStalls
         expr: >-
           increase(multiraft_disk_stalls_total[10m]) > 0

@@ -225,7 +225,7 @@ class CensusTaker {
     add_problem(problems, no_quorum_,
                 {"no_quorum", "groups without a majority of their voters, which are unavailable",
                  "Start the nodes that are down. Only if they or their disks are lost permanently, "
-                 "read docs/operate/disaster-recovery.md and recover",
+                 "read docs/operate/lost-majority.md and recover",
                  recovery_command(replication_), true});
     add_problem(problems, no_leader_,
                 {"no_leader", "groups without a known leader",

@@ -199,8 +199,7 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
                "multiraftctl node show " + unreachable.first()});
   add_problem(health.problems, low,
               {"disk_low", "nodes with nearly full disks",
-               "Free disk space as described under \"A full disk\" in docs/operate/disks.md, and "
-               "check the result",
+               "Free disk space as described in docs/operate/full-disk.md, and check the result",
                "multiraftctl node show " + low.first()});
   add_missing_readiness(replication, health.problems);
   add_reported_problems(replication, health.problems);
