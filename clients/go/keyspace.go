@@ -212,6 +212,20 @@ func (k *Keyspace) DeletePrefix(ctx context.Context, prefix string) error {
 	return err
 }
 
+// DeleteSpan removes the keys from start up to but not including end, one range at a time.
+func (k *Keyspace) DeleteSpan(ctx context.Context, start, end string) error {
+	switch {
+	case start == "" || end == "":
+		return invalid("start and end must not be empty, because a deletion needs both bounds")
+	case len(start) > keyBytesMax || len(end) > keyBytesMax:
+		return invalid("start and end may have at most %d bytes", keyBytesMax)
+	case end <= start:
+		return invalid("end must be greater than start")
+	}
+	_, err := k.write(ctx, write{call: callDeleteSpan, key: start, body: []byte(end)}, nil)
+	return err
+}
+
 // Add atomically adds to the decimal number in a key, and returns the sum. A missing key counts
 // as 0. If the value is not a number or the sum overflows, it returns [ErrInvalidRequest].
 // It accepts the option [TTL], which applies only if the call creates the key.

@@ -14,7 +14,8 @@ import (
 )
 
 // clients/README.md specifies the format for all languages. The body and the checksum follow.
-var retryHeadPattern = regexp.MustCompile(`^retry1\.(put|delete|delete_prefix|put_keep_ttl|add|txn|batch|transact)` +
+var retryHeadPattern = regexp.MustCompile(`^retry1\.` +
+	`(put|delete|delete_prefix|delete_span|put_keep_ttl|add|txn|batch|transact)` +
 	`\.([\w-]{1,128})\.([0-9a-f]{16}|)\.([1-9]\d{0,18}|)\.([\w-]{1,128})\.([1-9]\d{11,13})` +
 	`\.([\w-]*)\.([1-9]\d{0,7}|)\.([1-9]\d{0,19}|absent|)\.`)
 
@@ -98,8 +99,8 @@ func SameUser() RetryOption { return func(o *retryOptions) { o.isSameUser = true
 
 // Retry completes the write in a [RetryText], which is applied only once. It needs the credentials
 // of the first call, and returns the results or the error that this would have had. Put, Delete and
-// Add have one result. DeletePrefix and Transact have none, and the error is [ErrConditionFailed]
-// if Transact has not committed.
+// Add have one result. DeletePrefix, DeleteSpan and Transact have none, and the error is
+// [ErrConditionFailed] if Transact has not committed.
 func (k *Keyspace) Retry(ctx context.Context, text string, options ...RetryOption) (TxnResult, error) {
 	if text == "" {
 		return TxnResult{}, &Error{Kind: ErrInvalidRequest, Code: "bad_retry_text",
@@ -152,6 +153,9 @@ func parseRetry(text string) (r retry, isValid bool) {
 	r = retry{credentialsID: head[3], group: head[4], stamp: stamp{cluster: head[2], key: head[5]},
 		write: write{call: callName(head[1]), key: string(key), ttl: head[8], condition: head[9], body: body}}
 	r.stamp.timeMillis, _ = strconv.ParseInt(head[6], 10, 64) // The pattern has checked it.
+	if r.write.call == callDeleteSpan && string(body) <= r.write.key {
+		return r, false
+	}
 	if r.write.isPlain() {
 		return r, len(key) > 0 // An empty prefix would delete all keys.
 	}

@@ -15,6 +15,7 @@ const (
 	callPut          callName = "put"
 	callDelete       callName = "delete"
 	callDeletePrefix callName = "delete_prefix"
+	callDeleteSpan   callName = "delete_span"
 	callPutKeepTTL   callName = "put_keep_ttl"
 	callAdd          callName = "add"
 	callTxn          callName = "txn"
@@ -27,14 +28,16 @@ type write struct {
 	call            callName
 	key, ttl        string
 	condition       string // An ETag, or "absent".
-	body            []byte
-	then, otherwise []Op // The operations in the body, because a response does not repeat their keys.
+	body            []byte // For callDeleteSpan, this is the end, and key is the start.
+	then, otherwise []Op   // The operations in the body, because a response does not repeat their keys.
 }
 
 // isPlain is false for the calls that are sent as a transaction.
 func (w *write) isPlain() bool {
-	return w.call == callPut || w.call == callDelete || w.call == callDeletePrefix
+	return w.call == callPut || w.call == callDelete || w.deletesMany()
 }
+
+func (w *write) deletesMany() bool { return w.call == callDeletePrefix || w.call == callDeleteSpan }
 
 func hasWrites(ops []Op) bool {
 	for i := range ops {
@@ -102,7 +105,7 @@ func (k *Keyspace) write(ctx context.Context, w write, earlier *stamp) (TxnResul
 		return TxnResult{true, []OpResult{{Kind: opPut, ETag: a.etag()}}}, nil
 	case callDelete:
 		return TxnResult{true, []OpResult{{Kind: opDelete, Deleted: a.field("Multiraft-Deleted") == "1"}}}, nil
-	case callDeletePrefix:
+	case callDeletePrefix, callDeleteSpan:
 		return TxnResult{Succeeded: true}, nil
 	}
 	return k.resultOf(&w, r.result.(*outcome))
@@ -121,15 +124,20 @@ func (k *Keyspace) requestFor(w *write) *request {
 		r.mayBeBundled = r.isWrite && !bytes.Contains(w.body, []byte(`"get"`))
 		return r
 	}
-	query := parameter("key", w.key)
-	if w.call == callDeletePrefix {
+	var query string
+	switch w.call {
+	case callDeletePrefix:
 		query = parameter("prefix", w.key)
+	case callDeleteSpan:
+		query = parameter("start", w.key) + parameter("end", string(w.body))
+	default:
+		query = parameter("key", w.key)
 	}
 	if w.ttl != "" {
 		query += "&ttl=" + w.ttl
 	}
 	r := k.request(http.MethodDelete, "/kv", query)
-	r.isLongWork = w.call == callDeletePrefix
+	r.isLongWork = w.deletesMany()
 	r.mayBeBundled = !r.isLongWork
 	if r.isWrite = true; w.call == callPut {
 		r.method, r.body = http.MethodPut, w.body

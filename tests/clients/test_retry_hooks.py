@@ -45,7 +45,8 @@ def test_Write_WhoseHookFails_IsNotSent_AndItsTextAppliesItOnce(drivers, cluster
 
 def test_Text_OfAWriteThatWasApplied_ChangesNothing(driver, cluster, prefix, journal):
     db = driver.open(cluster.endpoints)
-    deletions = [("delete", dict(key=prefix)), ("delete_prefix", dict(prefix=prefix))]
+    deletions = [("delete", dict(key=prefix)), ("delete_prefix", dict(prefix=prefix)),
+                 ("delete_span", dict(start=prefix, end=prefix + b"z"))]
     for count, (op, arguments) in enumerate(writes(prefix) + deletions, 1):
         # The first write of a client also has to get the time of the cluster.
         cluster.plan.script(problem(503, "unavailable"))

@@ -61,6 +61,7 @@ def test_EveryWrite_RetriedInEveryLanguage_HasOneResult(db, clients, cluster, pr
         ("put", dict(key=key, value=b"", keep_ttl=True), b"", lambda item: item["etag"]),
         ("delete", dict(key=key), None, lambda _: True),
         ("delete_prefix", dict(prefix=prefix), None, lambda _: None),
+        ("delete_span", dict(start=key, end=key + b"\0"), None, lambda _: None),
         ("add", dict(key=key, by="2"), b"3", lambda _: "3"),
         ("batch", dict(steps=[add, get]), b"3", lambda item: ["3", item]),
         ("txn", dict(compare=[dict(key=key, exists=False)], otherwise=[add, get]), b"3",
@@ -180,6 +181,8 @@ def test_Text_ThatIsDamagedOrNamesNoWrite_IsRefused(db, cluster, prefix):
     text = in_doubt(cluster.plan, db, "add", prefix, by="1")
     wrong = ["", ".", "é", text + ".", text * 2, edited(text, version="retry2")]
     wrong += [edited(text, call=call) for call in ("get", "delete_prefix", "put")]
+    wrong += [edited(text, call="delete_span", key=encoded(start), body=encoded(end))
+              for start, end in ((b"", b"b"), (b"a", b""), (b"a", b"a"), (b"b", b"a"))]
     wrong += [edited(text, time=time) for time in ("", "0")]
     wrong += [edited(text, **{name: bad}) for name in FIELDS for bad in ("1/x", "1\r\nX: 1", "1&x")]
     wrong += [edited(text, body=encoded(body)) for body in (

@@ -71,6 +71,11 @@ def test_Arguments_BeyondTheLimits_FailBeforeAnythingIsSent(db, cluster):
         (db.failure("put", b"k", b"", ttl=31_536_001), ["31536000"]),
         (db.failure("scan", prefix=b"a", start=b"b"), ["prefix"]),
         (db.failure("delete_prefix", prefix=b""), ["all keys"]),
+        (db.failure("delete_span", start=b"", end=b"b"), ["both bounds"]),
+        (db.failure("delete_span", start=b"a", end=b""), ["both bounds"]),
+        (db.failure("delete_span", start=b"a", end=b"a"), ["greater"]),
+        (db.failure("delete_span", start=b"b", end=b"a"), ["greater"]),
+        (db.failure("delete_span", start=b"a", end=b"k" * 4097), ["4096"]),
         (db.failure("get_many", keys=[b"%d" % n for n in range(1025)]), ["1024"]),
         (db.failure("batch", steps=[step("delete", b"k")] * 1025), ["1024"]),
         (db.failure("txn", compare=[{"prefix": b"k", "count": 1025}]), ["1024"]),
@@ -97,6 +102,22 @@ def test_Scan_OverPagesAndRanges_ReturnsEachKeyOnce(drivers, cluster, prefix):
         ):
             cluster.plan.script(Fault.REPEAT, Fault.CUT_RESPONSE)
             assert [item["key"] for item in db.scan(**arguments)] == expected, driver.language
+
+
+@pytest.mark.smoke
+def test_DeleteSpan_OverRanges_RemovesOnlyItsKeys(drivers, cluster, prefix):
+    keys = [prefix + b"&\0%d" % n for n in range(6)]
+    cluster.split(keys[2], keys[3])
+    longest = [key.ljust(4096, b"\xff") for key in keys]
+    for driver in drivers:
+        client = driver.open(cluster.endpoints)
+        for db in client, client.group(7):
+            db.batch(steps=[step("put", key, b"") for key in keys])
+            cluster.plan.script(Fault.DROP_RESPONSE)
+            assert db.delete_span(start=keys[1], end=keys[4]) is None
+            assert [item["key"] for item in db.scan(prefix=prefix)] == [keys[0], *keys[4:]]
+            db.delete_span(start=longest[0], end=longest[4])
+            assert [item["key"] for item in db.scan(prefix=prefix)] == [keys[0], keys[5]]
 
 
 @pytest.mark.smoke

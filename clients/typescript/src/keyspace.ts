@@ -12,7 +12,7 @@ import {
   type TxnResult,
 } from "./operations";
 import type { Reply } from "./request";
-import { bodyOf, parseRetry } from "./retry_text";
+import { bodyOf, deletesMany, parseRetry } from "./retry_text";
 import { etagOf, type RetryHook, Routes } from "./routes";
 import { checkScan, countKeys, Pages, type ScanOptions, spanOf } from "./scan";
 import {
@@ -94,6 +94,17 @@ export class Keyspace {
     await this.#routes.write({ call: "delete_prefix", key }, options);
   }
 
+  /** Removes the keys from `start` up to but not including `end`, one range at a time. */
+  async deleteSpan(start: Bytes, end: Bytes, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    const [low, high] = [toBound("start", start), toBound("end", end)];
+    if (low.length === 0 || high.length === 0) {
+      throw invalid("start and end must not be empty, because a deletion needs both bounds");
+    }
+    if (high.compare(low) <= 0) throw invalid("end must be greater than start");
+    await this.#routes.write({ call: "delete_span", key: low, body: high }, options);
+  }
+
   /**
    * Atomically adds to the decimal number in a key, and returns the sum. A missing key counts as 0.
    * Fails with `InvalidRequest` if the value is not a number or the sum overflows 64 bits.
@@ -149,7 +160,7 @@ export class Keyspace {
     const reply = await new Routes(caller, group).write(write, options, stamp);
     if (write.call === "put") return etagOf(reply);
     if (write.call === "delete") return hasDeleted(reply);
-    if (write.call === "delete_prefix") return undefined;
+    if (deletesMany(write)) return undefined;
     const result = this.#routes.resultOf(bodyOf(write), reply);
     if (write.call === "txn") return result;
     if (write.call === "batch") return result.results;

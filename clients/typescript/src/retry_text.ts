@@ -9,11 +9,12 @@ export type TxnCall = "put_keep_ttl" | "add" | "txn" | "batch" | "transact";
 
 /** Everything from which the request of a write is built, except for its group. */
 export interface Write {
-  call: "put" | "delete" | "delete_prefix" | TxnCall;
+  call: "put" | "delete" | "delete_prefix" | "delete_span" | TxnCall;
   key?: Buffer;
   ttl?: number;
   /** An etag, or "absent". */
   condition?: string;
+  /** For `delete_span`, this is the end, and `key` is the start. */
   body?: Buffer;
 }
 
@@ -25,14 +26,16 @@ export interface Retry {
 }
 
 const FIELDS = [
-  /^retry1$/, /^(put|delete|delete_prefix|put_keep_ttl|add|txn|batch|transact)$/, /^[\w-]{1,128}$/,
-  /^([0-9a-f]{16})?$/, /^([1-9]\d{0,18})?$/, /^[\w-]{1,128}$/, /^[1-9]\d{11,13}$/, /^[\w-]*$/,
-  /^([1-9]\d{0,7})?$/, /^([1-9]\d{0,19}|absent)?$/, /^[\w-]*$/,
+  /^retry1$/, /^(put|delete|delete_prefix|delete_span|put_keep_ttl|add|txn|batch|transact)$/,
+  /^[\w-]{1,128}$/, /^([0-9a-f]{16})?$/, /^([1-9]\d{0,18})?$/, /^[\w-]{1,128}$/, /^[1-9]\d{11,13}$/,
+  /^[\w-]*$/, /^([1-9]\d{0,7})?$/, /^([1-9]\d{0,19}|absent)?$/, /^[\w-]*$/,
 ];
 
+export const deletesMany = ({ call }: Write) => call === "delete_prefix" || call === "delete_span";
+
 /** All other calls are sent as a transaction. */
-export const isPlain = ({ call }: Write) =>
-  call === "put" || call === "delete" || call === "delete_prefix";
+export const isPlain = (write: Write) =>
+  write.call === "put" || write.call === "delete" || deletesMany(write);
 
 export const bodyOf = ({ body }: Write) => JSON.parse(String(body)) as TxnBody;
 
@@ -80,6 +83,7 @@ export function parseRetry(text: string): Retry {
 }
 
 function isValid(write: Write): boolean {
+  if (write.call === "delete_span" && write.body!.compare(write.key!) <= 0) return false;
   if (isPlain(write)) return !!write.key?.length; // An empty prefix would delete all keys.
   try {
     const body = bodyOf(write);

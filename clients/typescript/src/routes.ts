@@ -8,7 +8,7 @@ import {
   hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
 } from "./operations";
 import type { Limits, Reply, Request, Stamp } from "./request";
-import { formatRetry, isPlain, type TxnCall, type Write } from "./retry_text";
+import { deletesMany, formatRetry, isPlain, type TxnCall, type Write } from "./retry_text";
 import { performance, wallClock } from "./timers";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
@@ -168,11 +168,14 @@ export class Routes {
     throw new Unavailable("unavailable", detail);
   }
 
-  #plainRequest({ call, key, ttl, condition, body }: Write): Request {
-    const keys = parameter(call === "delete_prefix" ? "prefix" : "key", key!);
+  #plainRequest(write: Write): Request {
+    const { call, key, ttl, condition, body } = write;
+    const keys = call === "delete_span"
+      ? parameter("start", key!) + parameter("end", body!)
+      : parameter(call === "delete_prefix" ? "prefix" : "key", key!);
     const query = ttl ? `${keys}&ttl=${ttl}` : keys;
     const request = this.request(call === "put" ? "PUT" : "DELETE", "kv", query);
-    request.isLongWork = call === "delete_prefix";
+    request.isLongWork = deletesMany(write);
     if (call === "put") request.body = body;
     if (condition === "absent") request.headers["If-None-Match"] = "*";
     else if (condition) request.headers["If-Match"] = `"${condition}"`;

@@ -65,6 +65,10 @@ class AsyncKeyspace:
         """Deletes the keys with this prefix, one range at a time. It must not be empty."""
         await self._keys.delete_prefix(prefix)
 
+    async def delete_span(self, start: Data, end: Data) -> None:
+        """Deletes the keys from `start` up to but not including `end`, one range at a time."""
+        await self._keys.delete_span(start, end)
+
     async def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
         """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
         return await self._keys.add(key, by, ttl)

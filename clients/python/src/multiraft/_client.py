@@ -65,6 +65,10 @@ class Keyspace:
         """Deletes the keys with this prefix, one range at a time. It must not be empty."""
         run(self._keys.delete_prefix(prefix))
 
+    def delete_span(self, start: Data, end: Data) -> None:
+        """Deletes the keys from `start` up to but not including `end`, one range at a time."""
+        run(self._keys.delete_span(start, end))
+
     def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
         """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
         return run(self._keys.add(key, by, ttl))

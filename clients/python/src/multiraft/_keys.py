@@ -181,6 +181,15 @@ class Keys:
             raise InvalidRequest("the prefix must not be empty, because that would delete all keys")
         await self._write(Write("delete_prefix", checked))
 
+    async def delete_span(self, start: Data, end: Data) -> None:
+        low = checked_bytes("start", start, 0, KEY_BYTES_MAX)
+        high = checked_bytes("end", end, 0, KEY_BYTES_MAX)
+        if not low or not high:
+            raise InvalidRequest("start and end must not be empty: a deletion needs both bounds")
+        if high <= low:
+            raise InvalidRequest("end must be greater than start")
+        await self._write(Write("delete_span", low, body=high))
+
     async def add(self, key: Data, by: int, ttl: int | None) -> int:
         return _only_result(await self.txn("add", (), [Op.add(key, by, ttl=ttl)]))
 
@@ -226,7 +235,7 @@ class Keys:
                 return response.etag
             case "delete":
                 return _has_deleted(response)
-            case "delete_prefix":
+            case "delete_prefix" | "delete_span":
                 return None
         outcome = self._outcome(json.loads(write.body), response)
         match write.call:
@@ -284,8 +293,14 @@ class Keys:
             request.replacements = replacements
 
     def _plain_request(self, write: Write) -> Request:
-        name = "prefix_base64" if write.call == "delete_prefix" else "key_base64"
-        parameters, headers = {name: encode(write.key)}, {}
+        match write.call:
+            case "delete_prefix":
+                parameters = {"prefix_base64": encode(write.key)}
+            case "delete_span":
+                parameters = {"start_base64": encode(write.key), "end_base64": encode(write.body)}
+            case _:
+                parameters = {"key_base64": encode(write.key)}
+        headers = {}
         if write.ttl:
             parameters["ttl"] = write.ttl
         if write.condition == "absent":
@@ -294,7 +309,7 @@ class Keys:
             headers["If-Match"] = f'"{write.condition}"'
         method, body = ("PUT", write.body) if write.call == "put" else ("DELETE", None)
         request = Request(method, self.target("kv", parameters), body, headers, writes=True)
-        request.is_long_work = write.call == "delete_prefix"
+        request.is_long_work = write.call in ("delete_prefix", "delete_span")
         request.may_be_bundled = not request.is_long_work
         return request
 

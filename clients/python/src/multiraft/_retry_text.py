@@ -9,9 +9,10 @@ from ._operations import has_writes
 from ._values import decode_base64, encode
 from .errors import InvalidRequest
 
-PLAIN_CALLS = ("put", "delete", "delete_prefix")  # All others are sent as a transaction.
+# All other calls are sent as a transaction.
+PLAIN_CALLS = ("put", "delete", "delete_prefix", "delete_span")
 FORMAT = re.compile(
-    r"retry1\.(put|delete|delete_prefix|put_keep_ttl|add|txn|batch|transact)"
+    r"retry1\.(put|delete|delete_prefix|delete_span|put_keep_ttl|add|txn|batch|transact)"
     r"\.([\w-]{1,128})\.([0-9a-f]{16}|)\.([1-9]\d{0,18}|)\.([\w-]{1,128})\.([1-9]\d{11,13})"
     r"\.([\w-]*)\.([1-9]\d{0,7}|)\.([1-9]\d{0,19}|absent|)\.([\w-]*)",
     re.ASCII,
@@ -25,7 +26,7 @@ class Write(NamedTuple):
     key: bytes = b""
     ttl: str = ""
     condition: str = ""  # An etag, or "absent".
-    body: bytes = b""
+    body: bytes = b""  # For delete_span, this is the end, and `key` is the start.
 
 
 class Retry(NamedTuple):
@@ -73,6 +74,8 @@ def parse_retry(text: str) -> Retry:
 
 
 def _is_valid(write: Write) -> bool:
+    if write.call == "delete_span":
+        return b"" < write.key < write.body
     if write.call in PLAIN_CALLS:
         return bool(write.key)  # An empty prefix would delete all keys.
     body = parse_object(write.body) or {}

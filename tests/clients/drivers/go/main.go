@@ -207,6 +207,8 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		return r.reader().Count(ctx, r.span())
 	case "delete_prefix":
 		return nil, r.db().DeletePrefix(ctx, string(r.Prefix))
+	case "delete_span":
+		return nil, r.db().DeleteSpan(ctx, string(r.Start), string(r.End))
 	case "txn":
 		return r.txn(ctx)
 	case "batch":

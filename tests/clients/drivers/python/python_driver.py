@@ -176,7 +176,7 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
     if "snapshot" in given:
         db = named[given.pop("snapshot")]
     match op:
-        case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix":
+        case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix" | "delete_span":
             return await result_of(getattr(db, op)(**given))
         case "put" | "add" | "retry":
             return shown(await result_of(getattr(db, op)(**given)))

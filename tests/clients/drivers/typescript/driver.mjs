@@ -91,6 +91,7 @@ const operations = {
   scan: (db, request) => scan(db, request, { signal: request.signal }),
   count: (db, { prefix, start, end, signal }) => db.count({ prefix, start, end, signal }),
   delete_prefix: (db, { prefix, signal }) => db.deletePrefix(prefix, { signal }),
+  delete_span: (db, { start, end, signal }) => db.deleteSpan(start, end, { signal }),
   txn: (db, { compare, then, otherwise, signal }) =>
     db.txn({ compare, then: then?.map(toOp), otherwise: otherwise?.map(toOp) }, { signal }),
   batch: (db, { steps, signal }) => db.batch(steps.map(toOp), { signal }),
