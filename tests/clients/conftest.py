@@ -16,7 +16,7 @@ PREFIX_NUMBERS = itertools.count()
 # These unit tests need no server. `scripts/check_clients units` runs them by naming the files.
 collect_ignore = [
     f"test_python_{name}.py"
-    for name in ("surroundings", "feeds", "contention", "policy", "responses")
+    for name in ("surroundings", "feeds", "contention", "policy", "responses", "tuples")
 ]
 
 

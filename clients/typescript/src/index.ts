@@ -17,5 +17,7 @@ export type { RetryHook } from "./routes";
 export type { ScanOptions } from "./scan";
 export type { ClientOptions } from "./settings";
 export type { OpenedSnapshot, OpenSnapshotOptions, Snapshot, SnapshotOptions } from "./snapshot";
+export { Subspace } from "./subspace";
 export type { Transaction } from "./transaction";
+export { Float64, type Tuple, type TupleElement, Uuid } from "./tuple";
 export type { StatusWatchOptions, Watch, WatchOptions, WatchStatus } from "./watch";

@@ -17,6 +17,7 @@ from ._async_client import (
 )
 from ._client import Client, Feed, Keyspace, Lock, Snapshot, Transaction, Watch
 from ._operations import Compare, Op, TxnResult
+from ._subspace import Subspace
 from ._values import Event, Item
 from .errors import (
     Compacted,
@@ -38,7 +39,7 @@ __all__ = [
     "AsyncClient", "AsyncFeed", "AsyncKeyspace", "AsyncLock", "AsyncSnapshot", "AsyncTransaction",
     "AsyncWatch",
     "Client", "Feed", "Keyspace", "Lock", "Snapshot", "Transaction", "Watch",
-    "Compare", "Event", "Item", "Op", "TxnResult",
+    "Compare", "Event", "Item", "Op", "Subspace", "TxnResult",
     "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockLost", "LockTaken",
     "OutcomeUnknown", "SnapshotExpired", "Unauthenticated", "Unavailable",
     "FeedInUse", "FeedTakenOver",
