@@ -91,7 +91,7 @@ class TupleElement {
   }
 
   /// Returns nothing if the element is not an integer, or does not fit into a T.
-  template <internal::TupleInteger T = int64_t>
+  template <class T = int64_t>
   std::optional<T> integer() const {
     if (const auto* n = get_if<int64_t>(); n && std::in_range<T>(*n)) return static_cast<T>(*n);
     if (const auto* n = get_if<uint64_t>(); n && std::in_range<T>(*n)) return static_cast<T>(*n);
