@@ -1,6 +1,8 @@
 add_subdirectory(linearizability)
 add_subdirectory(storage_tool)
 add_test(NAME style COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_style)
+add_test(NAME check_style_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                       ${CMAKE_CURRENT_SOURCE_DIR}/check_style_test.py)
 add_test(NAME layering COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_layering)
 add_test(NAME figures_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                    ${PROJECT_SOURCE_DIR}/bench/figures/figures_test.py)
