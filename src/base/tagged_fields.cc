@@ -14,6 +14,7 @@ bool is_known_tag(uint16_t tag) {
     case CallTag::kSilences:
     case CallTag::kFenceToken:
     case CallTag::kWatchTenant:
+    case CallTag::kWriteTenant:
       return true;
   }
   return false;

@@ -28,6 +28,7 @@ enum class CallTag : uint16_t {
   kSilences = 2,                   ///< cluster::Silences, in the response to an EnforcementCheck.
   kFenceToken = kRequiredTag | 3,  ///< service::ScanQuery::fence_token, in a scan.
   kWatchTenant = 4,                ///< The tenant of a watch, in the first poll of a session.
+  kWriteTenant = 5,                ///< host::Patience::tenant, in a forwarded write.
 };
 
 /// `block` with one more field, whose tag must be higher than all tags in `block`. The caller must

@@ -23,7 +23,8 @@ struct Patience {
   /// The caller can forward the request to another member. So the request does not wait for a
   /// replica that is behind, but ends with a status for which is_only_here() holds.
   bool may_forward = false;
-  /// The tenant whose share of the waiting requests it uses. 0 stands for all requests without one.
+  /// The tenant whose share of the waiting requests it uses, by a number that is the same on all
+  /// nodes. 0: it has none. It then counts for its group, or in a range with all such requests.
   uint64_t tenant = 0;
 
   /// When the request ends if there is no leader from `since` on.

@@ -5,6 +5,7 @@
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "base/sorted_ids.h"
+#include "base/tagged_fields.h"
 #include "host/replica/propose_codec.h"
 #include "host/worker/worker.h"
 #include "nodes/node_table.h"
@@ -166,8 +167,12 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
     return answer(WriteResult::failure(
         Status(StatusCode::kUnavailable, "the command failed its checksum on arrival")));
   }
-  ++counts_.sums.writes;
   PendingWrite write;
+  if (!read_tagged(request.tags, CallTag::kWriteTenant, write.patience.tenant)) {
+    return answer(WriteResult::failure(
+        Status(StatusCode::kInvalidArgument, "the tenant of the forwarded write is malformed")));
+  }
+  ++counts_.sums.writes;
   write.command = std::move(request.payload);
   write.checksum = request.checksum;
   // Nobody waits for it longer than the node that forwarded it.
@@ -193,6 +198,7 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
   request.group = group;
   request.payload = write.command;
   request.checksum = write.checksum;
+  request.tags = with_tagged({}, CallTag::kWriteTenant, write.patience.tenant);
   write.deadline = std::min(write.deadline, write.patience.deadline);
   end_requests_at(write.patience.deadline);
   request.timeout_ms = static_cast<uint32_t>(

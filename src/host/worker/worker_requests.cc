@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/range_groups.h"
 #include "host/worker/worker.h"
 #include "raft/entry_checksum.h"
 
@@ -14,6 +15,13 @@ constexpr int64_t kCompactAgainNs = 20 * env::kMillisecond;
 constexpr int64_t kPersistAgainNs = 2 * env::kMillisecond;
 
 Status no_replica(StatusCode code) { return {code, "this node has no replica of the group"}; }
+
+/// A store is a tenant and has one group, so its requests need not name a tenant. Ranges are left
+/// out, because work that is spread over many of them would look modest in each.
+Patience with_default_tenant(Patience patience, GroupId group) {
+  if (patience.tenant == 0 && !is_range_group(group)) patience.tenant = group.value;
+  return patience;
+}
 
 }  // namespace
 
@@ -40,7 +48,7 @@ void Worker::write_now(const Patience& patience, GroupId group, SharedBytes comm
   write.command = std::move(command);
   write.checksum = checksum;
   write.deadline = now() + options().request_timeout_ns;
-  write.patience = patience;
+  write.patience = with_default_tenant(patience, group);
   write.done = [this, done = std::move(done)](WriteResult result) mutable {
     answer(Answers::Write{std::move(done), std::move(result)});
   };
@@ -67,7 +75,7 @@ void Worker::read_now(const Patience& patience, GroupId group, ReadMode mode,
   ++counts_.sums.reads;
   PendingRead read;
   read.is_inspection = is_inspection;
-  read.patience = patience;
+  read.patience = with_default_tenant(patience, group);
   read.deadline = now() + options().request_timeout_ns;
   read.done = [this, group, id = replica->replica(),
                done = std::move(done)](ReadPermit permit) mutable {
