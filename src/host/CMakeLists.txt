@@ -48,5 +48,5 @@ mr_test(host_test REBINDS_PORTS
 mr_test(host_restart_test
   SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
           sweep_test.cc busy_worker_test.cc patience_test.cc backlog_test.cc
-          weak_replica_test.cc tenants_test.cc
+          weak_replica_test.cc tenants_test.cc distance_test.cc
   DEPS mr_host_testing)

@@ -70,6 +70,16 @@ struct Context {
     return std::max<size_t>(1, options.handshakes_max / 4);
   }
 
+  /// TCP takes one round trip, and TLS up to two more. Until some node has been reached, no round
+  /// trip is known and the limit is the fixed one.
+  int64_t connect_limit_ns() {
+    return nodes.contacts().time_limit_ns(options.connect_timeout_ns, 3);
+  }
+  /// An acknowledgement takes one round trip, and another one if TCP has to retransmit a packet.
+  int64_t silence_limit_ns() {
+    return nodes.contacts().time_limit_ns(options.peer_silence_max_ns, 2);
+  }
+
   const TransportOptions options;
   env::Environment& env;
   std::vector<Counters> worker_counters;  ///< One per worker thread.

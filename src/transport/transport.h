@@ -163,8 +163,9 @@ struct TransportOptions {
 
   // -- Making connections.
 
-  /// For connecting, and again for the handshake. If it is shorter than a round trip to the
-  /// farthest node, that node is never reached.
+  /// For connecting, and again for the handshake. Three times the longest round trip to a connected
+  /// node is added. A round trip can only be measured on a connection, so this alone must suffice
+  /// for the first one, or a distant node is never reached.
   int64_t connect_timeout_ns = 1'000 * env::kMillisecond;
   /// Pauses between attempts double from 20 ms up to this. A higher value means fewer attempts at a
   /// dead node, but its return is noticed later, unless it connects by itself.
@@ -172,7 +173,8 @@ struct TransportOptions {
 
   // -- Limits on who connects to this node.
 
-  /// Time limit for sending a hello and for receiving the answer.
+  /// Time limit for sending a hello and for receiving the answer. It is fixed, because the sender
+  /// and its distance are not known yet.
   int64_t handshake_timeout_ns = 5 * env::kSecond;
   /// Limit for unfinished handshakes, and the same for callers that wait for an answer. One address
   /// may have a quarter of them. If all are taken, the one that has been silent longest is closed.
@@ -189,7 +191,8 @@ struct TransportOptions {
   /// does not accept what is sent to it.
   size_t send_queue_bytes_max = 128 * limits::kMiB;
   /// A forwarded write that would wait in the queue for longer is refused at once, so that its
-  /// client can try elsewhere. If this is longer than clients wait, they get no answer instead.
+  /// client can try elsewhere. If this is longer than clients wait, they get no answer instead. It
+  /// therefore does not grow with the round trip.
   int64_t request_wait_max_ns = 1 * env::kSecond;
 
   // -- Signs of life.
@@ -197,7 +200,7 @@ struct TransportOptions {
   /// If a node accepts no data for this long, the connection is replaced. After a network failure
   /// a new connection works within a second, while TCP may retry an old one only after a minute.
   /// If this is shorter than the longest pause of a healthy node, connections break for no
-  /// reason.
+  /// reason. Twice the longest round trip is added.
   int64_t peer_silence_max_ns = 3 * env::kSecond;
   /// How often each known node gets a sign of life, so that both sides notice a failure even if
   /// they have nothing to send. 0: never.
@@ -206,7 +209,7 @@ struct TransportOptions {
   // -- Snapshots.
 
   /// A stream without progress for this long counts as broken. Must be longer than the receiver's
-  /// disk may need for one chunk.
+  /// disk may need for one chunk, beside which a round trip is negligible.
   int64_t snapshot_silence_max_ns = 60 * env::kSecond;
   /// A broken stream can be resumed on another connection within this time. Until then both sides
   /// keep what they have: the sender its view of the state, the receiver its chunks.

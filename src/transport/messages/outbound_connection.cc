@@ -109,7 +109,7 @@ void OutboundConnection::connect() {
   state_ = State::kConnecting;
   connector_ = Connector::start(context_, executor_, address(),
                                 context_->hello(wire::ConnectionKind::kMessages, worker_, node_),
-                                context_->options.connect_timeout_ns,
+                                context_->connect_limit_ns(),
                                 if_alive(weak_from_this(), [this](Result<Connection> connection) {
                                   if (state_ != State::kConnecting) return;
                                   if (!connection) return failed(connection.status());
@@ -123,11 +123,9 @@ bool OutboundConnection::renew_if_outdated() {
   if (authenticated_ == nullptr || !authenticated_->is_outdated()) return false;
   is_renewing_ = true;
   stream_->shutdown_write();
-  retry_timer_.set(context_->now() + context_->options.peer_silence_max_ns, weak_from_this(),
-                   [this] {
-                     failed({StatusCode::kUnavailable,
-                             "it has not closed a connection with outdated certificates"});
-                   });
+  retry_timer_.set(context_->now() + context_->silence_limit_ns(), weak_from_this(), [this] {
+    failed({StatusCode::kUnavailable, "it has not closed a connection with outdated certificates"});
+  });
   return true;
 }
 
@@ -248,15 +246,17 @@ void OutboundConnection::set_silence_timer() {
 void OutboundConnection::check_silence() {
   if (state_ != State::kReady || receipt_.received == receipt_.sent) return;
   const int64_t silence_ns = context_->now() - receipt_.progress_at;
-  if (silence_ns >= context_->options.peer_silence_max_ns) {
-    MR_COVERAGE("silent peer");
-    failed(Status(StatusCode::kUnavailable,
-                  "node " + to_string(node_) + " at " + address().to_string() +
-                      " has not received anything for " +
-                      std::to_string(silence_ns / env::kMillisecond) + " ms"));
-    return;
+  if (silence_ns < context_->options.peer_silence_max_ns) return set_silence_timer();
+  // Between nearby nodes the allowance for distance is tiny, and must not cost a whole period.
+  if (const int64_t limit_ns = context_->silence_limit_ns(); silence_ns < limit_ns) {
+    return silence_timer_.set(receipt_.progress_at + limit_ns, weak_from_this(),
+                              [this] { check_silence(); });
   }
-  set_silence_timer();
+  MR_COVERAGE("silent peer");
+  failed(
+      Status(StatusCode::kUnavailable, "node " + to_string(node_) + " at " + address().to_string() +
+                                           " has not received anything for " +
+                                           std::to_string(silence_ns / env::kMillisecond) + " ms"));
 }
 
 /// Closes the connection, if any, and drops the queue. Returns true if there was a connection.

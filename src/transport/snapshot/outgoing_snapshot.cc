@@ -33,7 +33,7 @@ OutgoingSnapshot::OutgoingSnapshot(std::shared_ptr<Context> context, SnapshotThr
 void OutgoingSnapshot::connect() {
   connector_ = Connector::start(context_, executor_, address_,
                                 context_->hello(wire::ConnectionKind::kSnapshot, 0, to_),
-                                context_->options.connect_timeout_ns,
+                                context_->connect_limit_ns(),
                                 if_alive(weak_from_this(), [this](Result<Connection> connection) {
                                   if (!done_) return;
                                   if (!connection) return lost(connection.status());
