@@ -114,6 +114,42 @@ TEST(Gossip, PausedNode_ObjectsWhenItWakes) {
   EXPECT_GT(world.swim(2).stats().refutations, 0U);
 }
 
+/// Five nodes that are a second apart, and know that.
+World distant_world(const SwimOptions& swim = {}) {
+  constexpr int64_t kDelayNs = 500 * env::kMillisecond;
+  World world({.nodes = 5, .swim = swim, .delay_min_ns = kDelayNs, .delay_max_ns = kDelayNs});
+  for (size_t i = 0; i < world.size(); ++i) world.swim(i).set_round_trip(2 * kDelayNs);
+  return world;
+}
+
+TEST(Gossip, DistantNodes_AnswerTheirProbesInTime_AndADeadOneIsStillFound) {
+  World world = distant_world();
+  world.run_for(kLong);
+  for (size_t i = 0; i < world.size(); ++i) {
+    const SwimStats stats = world.swim(i).stats();
+    EXPECT_EQ(stats.probes_failed, 0U) << i;
+    EXPECT_GE(stats.acks + 2, stats.probes) << i;
+  }
+  world.kill(0);
+  EXPECT_TRUE(world.run_until([&] { return world.all_see(0, MemberState::kDead); }, kLong));
+}
+
+TEST(Gossip, DistantNode_HasTheTimeToRefuteASuspicion) {
+  World world = distant_world(
+      {.suspicion_min_ns = 400 * env::kMillisecond, .suspicion_max_ns = 800 * env::kMillisecond});
+  size_t deaths = 0;
+  world.on_state = [&](size_t, size_t, MemberState state) {
+    deaths += state == MemberState::kDead;
+  };
+  world.run_for(10 * env::kSecond);
+  world.pause(2);
+  ASSERT_TRUE(world.run_until([&] { return world.state(0, 2) == MemberState::kSuspect; }, kLong));
+  world.resume(2);
+  world.run_for(kLong);
+  EXPECT_GT(world.swim(2).stats().refutations, 0U);
+  EXPECT_EQ(deaths, 0U);
+}
+
 // The purpose of Lifeguard: a node that receives everything late would consider others dead.
 TEST(Gossip, SlowNodes_HoldNobodyForDead_SinceTheyKnowThatTheyAreSlow) {
   const auto deaths = [](const SwimOptions& swim) {

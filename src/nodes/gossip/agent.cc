@@ -179,6 +179,7 @@ void Agent::tick() {
 
 void Agent::look_at_contacts(env::MonotonicTime now) {
   next_look_ = now + kLookNs;
+  swim_->set_round_trip(table_.contacts().time_limit_ns(0, 1));
   counted_.members = {};
   counted_.members[static_cast<size_t>(MemberState::kLive)] = 1;
   std::vector<NodeId> silent;

@@ -261,8 +261,9 @@ void Swim::suspect(env::MonotonicTime now, Member& member, NodeId from) {
 
 Suspicion::Timeouts Swim::suspicion_timeouts() const {
   const double scale = std::max(1.0, std::log10(static_cast<double>(size())));
-  const auto scaled = [scale](int64_t ns) {
-    return static_cast<int64_t>(scale * static_cast<double>(ns));
+  // The suspicion must reach the member and its refutation must return, perhaps through others.
+  const auto scaled = [this, scale](int64_t ns) {
+    return static_cast<int64_t>(scale * static_cast<double>(ns + 2 * round_trip_ns_));
   };
   // All except this node and the suspected one.
   const size_t others = size() > 2 ? size() - 2 : 0;

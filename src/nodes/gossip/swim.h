@@ -117,6 +117,9 @@ class Swim {
   void announce(env::MonotonicTime now, const LeaderHint& hint);
   /// The transport heard from the node at this time.
   void vouch(NodeId node, env::MonotonicTime at);
+  /// The longest round trip to another node. The time limits of the options are for nearby nodes,
+  /// and later probes and suspicions add the round trips that they need.
+  void set_round_trip(int64_t ns) { round_trip_ns_ = ns; }
   /// The transport lost contact to the node: probe it at once.
   void doubt(env::MonotonicTime now, NodeId node);
 
@@ -226,6 +229,7 @@ class Swim {
   std::vector<Relay> relays_;
   uint64_t next_sequence_ = 1;
   uint32_t awareness_ = 0;
+  int64_t round_trip_ns_ = 0;
 
   env::MonotonicTime next_probe_, next_gossip_, next_exchange_;
   NodeId exchange_with_;

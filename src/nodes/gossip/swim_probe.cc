@@ -64,8 +64,9 @@ void Swim::start_probe(env::MonotonicTime now, Member& target) {
   probe.target = target.node;
   probe.started = now;
   const int64_t patience = awareness_ + 1;
-  probe.timeout_at = now + options_.probe_timeout_ns * patience;
-  probe.deadline = now + options_.probe_interval_ns * patience;
+  // The direct ping takes one round trip, and the one through a relay then takes two.
+  probe.timeout_at = now + options_.probe_timeout_ns * patience + round_trip_ns_;
+  probe.deadline = now + options_.probe_interval_ns * patience + 3 * round_trip_ns_;
   probes_.push_back(probe);
 }
 
@@ -151,8 +152,8 @@ void Swim::relay(env::MonotonicTime now, const Message& request, const env::Addr
   relay.sequence = next_sequence_++;
   relay.asker = asker;
   relay.asker_sequence = request.sequence;
-  relay.nack_at = now + options_.probe_timeout_ns * kNackPercent / 100;
-  relay.deadline = now + options_.probe_interval_ns;
+  relay.nack_at = now + options_.probe_timeout_ns * kNackPercent / 100 + round_trip_ns_;
+  relay.deadline = now + options_.probe_interval_ns + round_trip_ns_;
   relays_.push_back(relay);
   send(*address, {MessageKind::kPing, relay.sequence, request.target}, find(request.target));
 }
