@@ -94,6 +94,9 @@ void StorePorts::open(env::Environment& env, node::Node& node, NodeId self,
     return node.host().executor(node.host().worker_of(group));
   };
   options.relay_hosts = [&node, self](GroupId group) { return relay_hosts(node, self, group); };
+  options.time_limit_ns = [&node](int64_t nearby_ns, int round_trips) {
+    return node.host().time_limit_ns(nearby_ns, round_trips);
+  };
   options.is_host_of_node = [&node](std::string_view name) {
     const auto view = node.controller().view();
     return std::ranges::any_of(view->nodes(), [name](const registry::NodeRecord& each) {

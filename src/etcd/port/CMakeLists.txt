@@ -5,3 +5,5 @@ mr_module(etcd_port FOLDER etcd/port
           grpc_health.cc json_converter.cc json_pieces.cc memory_gate.cc
   DEPS mr_grpc mr_http mr_env mr_base
   PRIVATE_DEPS mr_etcd_api mr_security Boost::json)
+
+mr_test(etcd_port_test SOURCES relay_test.cc DEPS mr_etcd_port mr_env_sim)

@@ -55,6 +55,9 @@ struct PortOptions {
   /// Called on the group's worker: for each connection to relay, and each second while there is
   /// one.
   std::function<std::vector<std::string>(GroupId)> relay_hosts;
+  /// See nodes::ContactTable::time_limit_ns(). Called on a worker.
+  std::function<int64_t(int64_t nearby_ns, int round_trips)> time_limit_ns =
+      [](int64_t nearby_ns, int) { return nearby_ns; };
   /// File descriptors for listeners and connections of all stores.
   size_t descriptors_max = 16'384;
   /// Memory for the connections, streams and buffered messages of all stores.

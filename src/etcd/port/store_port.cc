@@ -14,7 +14,8 @@ namespace multiraft::etcd {
 namespace {
 
 constexpr int64_t kListenAgainNs = env::kSecond;
-/// For the first bytes of a connection, and for one that is refused.
+/// For the first bytes of a connection, and for one that is refused. It is fixed, because the
+/// sender and its distance are not known yet.
 constexpr int64_t kArrivalNs = 10 * env::kSecond;
 /// A new port is often open before its replica. Connections that were relayed meanwhile would be
 /// closed a moment later, and those that a replica far behind has accepted would time out.
@@ -335,9 +336,10 @@ void StorePort::relay(Arrival arrival) {
 /// TLS ends here, because the client expects a certificate for the host that it has asked for.
 void StorePort::connect(const std::string& host, Relay::OnConnected done) {
   const env::Address address{host, settings_.port};
-  if (tenant_)
-    return shared_state_.gate->connect(executor_, address, kRelayConnectNs, std::move(done));
-  shared_state_.env.network().connect(executor_, address, kRelayConnectNs, std::move(done));
+  // TCP takes one round trip, and TLS up to two more.
+  const int64_t limit_ns = shared_state_.options.time_limit_ns(kRelayConnectNs, 3);
+  if (tenant_) return shared_state_.gate->connect(executor_, address, limit_ns, std::move(done));
+  shared_state_.env.network().connect(executor_, address, limit_ns, std::move(done));
 }
 
 /// A member that is frozen or cut off does not close its connections.
@@ -350,8 +352,9 @@ void StorePort::watch_relays() {
       const Client& client = clients_.at(id);
       if (client.relay->host().empty()) continue;
       if (std::find(hosts.begin(), hosts.end(), client.relay->host()) == hosts.end()) {
-        // The member may only be leaving, and then it can still finish its calls.
-        close_after(id, kRelayCheckNs);
+        // The member may only be leaving, and then it can still finish its calls. A call takes one
+        // round trip to the member, and two more if that has to forward it to the leader.
+        close_after(id, shared_state_.options.time_limit_ns(kRelayCheckNs, 3));
         client.connection->drain();
       }
     }
