@@ -419,10 +419,9 @@ void LockQueue::look_at_reads(Range& range, bool is_frozen) {
 void LockQueue::propose(Range& range, Place place) {
   const QueuedCommand& command = place->command;
   if (command.lock_bytes > 0) {
-    place->locks = locks_->reserve(command.lock_bytes, /*begins=*/!command.id);
-    if (place->locks == nullptr) {
+    place->locks = locks_->reserve(place->account, command.lock_bytes, /*begins=*/!command.id);
+    if (!place->locks) {
       MR_COVERAGE("service: no memory for more locks");
-      place->account.tenant().count_denial(admission::Resource::kLocks);
       return refuse(range, place, too_many_locks());
     }
   }
@@ -440,6 +439,10 @@ void LockQueue::proposed(Range& range, Place place, host::WriteResult result) {
   if (result.status) proposal_ns_ += (clock_.now() - place->since - proposal_ns_) / 4;
   const bool is_locked =
       result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked);
+  if (result.status && !is_locked && place->locks && !place->place.claims.empty()) {
+    locks_->applied(std::move(*place->locks), *range.reader->transactions(),
+                    place->place.claims.front());
+  }
   if (!is_locked || !place->command.may_wait) return answer(range, place, std::move(result));
   // The key was locked under another leader. Keeping higher keys could cause a deadlock.
   range.lines.leave(place->place);

@@ -15,6 +15,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -112,7 +113,7 @@ class LockQueue {
     // -- For a command.
     QueuedCommand command{};
     Written written{};
-    admission::Charge locks{};  ///< While it is proposed.
+    std::optional<LockBudget::Grant> locks{};  ///< While it is proposed.
     // -- For a turn.
     Selectors keys{};
     Granted granted{};

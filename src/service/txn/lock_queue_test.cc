@@ -13,7 +13,7 @@
 namespace multiraft::service {
 namespace {
 
-/// One range, in which the key "stuck" is locked. Proposals are never answered.
+/// One range, in which the key "stuck" is locked. Only lock() answers proposals.
 class LockQueueTest : public ::testing::Test {
  protected:
   static constexpr size_t kLockBytes = limits::kMiB;
@@ -27,8 +27,9 @@ class LockQueueTest : public ::testing::Test {
     for (const std::string& key : keys) step.part.then.push_back({kv::Operation::Kind::kPut, key});
     return kv::encode_step(step);
   }
-  static std::vector<std::string> thousand_keys(int number) {
-    std::vector<std::string> keys(1'000, std::to_string(number) + "/");
+  static std::vector<std::string> thousand_keys(int number) { return many_keys(number, 1'000); }
+  static std::vector<std::string> many_keys(int number, size_t count) {
+    std::vector<std::string> keys(count, std::to_string(number) + "/");
     for (size_t i = 0; i < keys.size(); ++i) keys[i] += std::to_string(i);
     return keys;
   }
@@ -37,6 +38,15 @@ class LockQueueTest : public ::testing::Test {
       queue_.write(account, ranges_.id_of("a"), ranges_["a"].reader(), std::move(command),
                    [this](const host::WriteResult& result) { ++ended_[result.status.code()]; });
     });
+  }
+  /// Begins a transaction and applies its step. Returns false if the queue has refused it.
+  bool lock(const admission::Account& account, const std::vector<std::string>& keys) {
+    const size_t before = proposed_;
+    write(account, step_for(keys));
+    if (proposed_ == before) return false;
+    ranges_.run("a", step_for(keys));
+    executor_->run_and_wait([this] { std::exchange(last_written_, nullptr)({}); });
+    return true;
   }
   void read_stuck(const admission::Account& account, size_t times) {
     executor_->run_and_wait([&] {
@@ -55,10 +65,14 @@ class LockQueueTest : public ::testing::Test {
   kv::testing::KeyspaceRanges ranges_{kv::testing::EngineKind::kMemory,
                                       {nullptr, nullptr, &tables_}};
   size_t proposed_ = 0;
-  LockQueue queue_{*executor_, env_.clock(), std::make_shared<LockBudget>(tables_, kLockBytes),
-                   [this](const admission::Account&, GroupId, const SharedBytes&,
-                          const LockQueue::Written&) { ++proposed_; },
-                   [](NodeId, env::MonotonicTime) { return false; }};
+  LockQueue::Written last_written_;
+  LockQueue queue_{
+      *executor_, env_.clock(), std::make_shared<LockBudget>(tables_, kLockBytes),
+      [this](const admission::Account&, GroupId, const SharedBytes&, LockQueue::Written written) {
+        ++proposed_;
+        last_written_ = std::move(written);
+      },
+      [](NodeId, env::MonotonicTime) { return false; }};
   const admission::Account account_ = admission::testing::new_account();
 };
 
@@ -113,6 +127,30 @@ TEST_F(LockQueueTest, LocksOfTheReplicas_CountAgainstTheBudget) {
   for (int i = 0; i < 3; ++i) ranges_.run("a", step_for(thousand_keys(i)));
   write(account_, step_for(thousand_keys(3)));
   EXPECT_EQ(proposed_, 0U);
+}
+
+TEST_F(LockQueueTest, BudgetThatOneTenantHasFilled_AdmitsAModestOne) {
+  admission::Tenants tenants;
+  const admission::Account greedy = admission::testing::new_account(tenants.of_user("greedy"));
+  const admission::Account quiet = admission::testing::new_account(tenants.of_user("quiet"));
+  int number = 0;
+  for (const size_t keys : {1'000U, 50U, 20U, 1U}) {
+    while (lock(greedy, many_keys(++number, keys))) ASSERT_LT(number, 1'000);
+  }
+  EXPECT_GT(tables_.memory_bytes(), kLockBytes - limits::kKiB);
+  EXPECT_LT(tables_.memory_bytes(), kLockBytes + kLockBytes / 32);
+  EXPECT_TRUE(lock(quiet, {"small"}));
+  EXPECT_TRUE(lock(quiet, many_keys(++number, 50)));
+}
+
+TEST_F(LockQueueTest, LocksBeyondTheLimit_CountForTheirTenantUntilTheyAreReleased) {
+  for (int i = 0; i < 4; ++i) ranges_.run("a", step_for(thousand_keys(i)));
+  const std::vector<std::string> keys = many_keys(10, 100);
+  ASSERT_TRUE(lock(account_, keys));
+  EXPECT_FALSE(lock(account_, many_keys(11, 100)));
+  const kv::TxnId id = ranges_["a"].reader()->transactions()->lock_of(keys.front())->holder->id;
+  ranges_.run("a", kv::encode_step({.kind = kv::Step::Kind::kAbort, .id = id}));
+  EXPECT_TRUE(lock(account_, many_keys(11, 100)));
 }
 
 TEST_F(LockQueueTest, Waiters_AreRefusedBeforeTheirFirmDeadline_ButFreeKeysAreNot) {
