@@ -71,7 +71,7 @@ void PolledParts::poll(size_t bytes_max) {
   asks_for_changes_ = bytes_max > 0;
   if (is_busy_ && asks_for_changes_ && !reserved_ &&
       hub_.budget->used() < hub_.budget->total() / 4) {
-    reserved_ = MemoryCharge::take(hub_.budget, kPollBytes);
+    reserved_ = MemoryCharge::take(account_.memory(), kPollBytes);
   }
   const uint32_t poll_bytes = reserved_ ? kPollBytes : kUnreservedPollBytes;
   Poll poll{session_, ++sent_, asks_for_changes_ ? poll_bytes : 0, std::exchange(removed_, {}), {}};
@@ -82,7 +82,10 @@ void PolledParts::poll(size_t bytes_max) {
     poll.added.push_back(std::move(added_.front()));
   }
   CallPayload request(encode_poll(poll));
-  if (sent_ == 1) request.tags = with_tagged({}, CallTag::kWatchTenant, tenant_);
+  if (sent_ == 1) {
+    const std::string tenant(hub_.accounts->name_for_peer(account_));
+    request.tags = with_tagged({}, CallTag::kWatchTenant, tenant);
+  }
   hub_.peers.ask(node_, std::move(request), kPollTimeoutNs,
                  if_alive(lifetime_, [this, sequence = sent_](Result<CallPayload> answer) {
                    // If the only poll was refused, the other node has no session to end.
@@ -96,7 +99,8 @@ bool PolledParts::keep(uint64_t sequence, Result<CallPayload> answer) {
   if (!answer) return false;
   is_busy_ = answer->body.size() >= kBusyResponseBytes;
   if (!is_busy_) reserved_.reset();
-  std::optional<WatchUpdates> updates = hub_.answers.hold(std::move(answer->body), hub_.budget);
+  std::optional<WatchUpdates> updates =
+      hub_.answers.hold(std::move(answer->body), account_.memory());
   if (!updates) return false;
   answers_[sequence] = std::move(*updates);
   return true;

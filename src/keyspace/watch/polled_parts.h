@@ -19,11 +19,12 @@ namespace multiraft::keyspace {
 /// its parts again at their positions.
 class PolledParts final : public PartSource {
  public:
-  PolledParts(WatchHub& hub, NodeId node, uint64_t session, std::string tenant, Task wake)
+  /// Both nodes charge the watch to the tenant of `account`.
+  PolledParts(WatchHub& hub, NodeId node, uint64_t session, admission::Account account, Task wake)
       : hub_(hub),
         node_(node),
         session_(session),
-        tenant_(std::move(tenant)),
+        account_(std::move(account)),
         wake_(std::move(wake)) {}
   ~PolledParts() override;
 
@@ -40,7 +41,7 @@ class PolledParts final : public PartSource {
   WatchHub& hub_;
   const NodeId node_;
   const uint64_t session_;
-  const std::string tenant_;  ///< As the other node names it.
+  const admission::Account account_;
   Task wake_;
   std::deque<PartRequest> added_;  ///< Not sent yet, like `removed_`.
   std::vector<PartId> removed_;

@@ -28,8 +28,7 @@ std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
   }
   users_[member.node][watch.number()] = &watch;
   if (!will_look_) look_for_silence();
-  std::string tenant(accounts->name_for_peer(watch.caller().account));
-  return std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(tenant),
+  return std::make_unique<PolledParts>(*this, member.node, next_number++, watch.caller().account,
                                        std::move(wake));
 }
 

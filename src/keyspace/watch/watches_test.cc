@@ -56,8 +56,9 @@ class WatchesTest : public testing::Test {
                  size_t batches = SIZE_MAX) {
     Watcher& watcher = *watchers_.emplace_back(std::make_unique<Watcher>());
     watcher.batches_left = batches;
+    admission::Accounts& accounts = *cluster_[node].accounts;
     cluster_[node].watches.open(
-        Caller::unrestricted(cluster_[node].accounts->for_client()),
+        Caller::unrestricted(user_.empty() ? accounts.for_client() : accounts.for_user(user_)),
         {"", "", std::move(from), ranges_max, {}}, [&watcher] { watcher.read(); },
         [&watcher](service::Reply<std::unique_ptr<ChangeStream>> reply) {
           if (reply.is_ok()) {
@@ -83,6 +84,7 @@ class WatchesTest : public testing::Test {
   }
 
   WatchedCluster cluster_;
+  std::string user_;  ///< Who opens the next watches. Empty: a client without credentials.
   std::vector<std::unique_ptr<Watcher>> watchers_;
 };
 
@@ -243,6 +245,21 @@ TEST_F(WatchesTest, FullBudget_StillTakesOneChangeForAllItsWatches) {
     watcher->read();
     EXPECT_THAT(watcher->values["k"], SizeIs(1));
   }
+}
+
+TEST_F(WatchesTest, ResponsesThatOneUserDoesNotRead_LeaveMemoryToOthers) {
+  constexpr size_t kValueBytes = 256 * limits::kKiB;
+  MemoryBudget& budget = *cluster_[4].budget;
+  const auto rest = MemoryCharge::take(cluster_[4].budget, budget.total() / 8 * 7);
+  user_ = "greedy";
+  // Each watch begins at another change, so that they share no response.
+  for (int i = 0; i < 40; ++i) {
+    watch(4).batches_left = 0;
+    cluster_.put(key(i), std::string(kValueBytes, 'v'));
+    wait();
+  }
+  EXPECT_GT(budget.used(), budget.total() / 16 * 15 - 2 * kValueBytes);
+  EXPECT_TRUE(cluster_[4].accounts->for_user("quiet").charge(2 * kValueBytes).is_ok());
 }
 
 TEST_F(WatchesTest, ChangeThatWaitsLongerThanAPoll_ArrivesOnce) {
