@@ -9,5 +9,5 @@ mr_module(http
 target_compile_definitions(mr_http PRIVATE ${MR_PRIVATE_BOOST})
 
 mr_test(http_test
-  SOURCES bundle_test.cc parser_test.cc stream_test.cc uri_test.cc
+  SOURCES bundle_test.cc connection_set_test.cc parser_test.cc stream_test.cc uri_test.cc
   DEPS mr_http mr_env_sim)

@@ -230,10 +230,11 @@ bool Connection::step_head() {
                   "this port needs TLS: use https:// instead of http://, and give the client the "
                   "cluster's CA certificate (multiraftctl: --cacert or --security-dir)");
   }
-  if (probes_only_) {
-    if (!set_.handler().is_probe(request_.head)) return refuse_connection(/*has_new_head=*/true);
+  if (probes_only_ && set_.handler().is_probe(request_.head)) {
     MR_COVERAGE("probe answered beyond the limit of connections");
     request_.head.keep_alive = false;
+  } else if (probes_only_) {
+    if (!replace_unknown_sender()) return refuse_connection(/*has_new_head=*/true);
   } else if (sender_place_ == nullptr) {
     auto place_taken = set_.handler().place_for_connection(request_.head, peer_);
     if (!place_taken) {
@@ -246,6 +247,22 @@ bool Connection::step_head() {
   request_.body_bytes_max = set_.handler().body_bytes_max(request_.head);
   if (request_.head.chunked) return begin_chunks();
   return begin_body();
+}
+
+// Only a request shows who has opened a connection, so those that send none cannot be given a
+// share when they are accepted. Instead they give way to senders that have room in their own share.
+bool Connection::replace_unknown_sender() {
+  auto place_taken = set_.handler().place_for_connection(request_.head, peer_);
+  if (!place_taken || *place_taken == nullptr || !set_.close_unknown_sender()) return false;
+  sender_place_ = std::move(*place_taken);
+  probes_only_ = false;
+  return true;
+}
+
+std::optional<env::MonotonicTime> Connection::unknown_and_idle_since() const {
+  if (sender_place_ != nullptr || peer_.is_node || probes_only_) return std::nullopt;
+  if (!answers_.empty() || writing_) return std::nullopt;
+  return since_;
 }
 
 bool Connection::refuse_large_head(bool target) {

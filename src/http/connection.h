@@ -111,6 +111,9 @@ class Connection {
   /// Since when the client has kept its backlog in memory, by not reading or not sending. nullopt
   /// if there is no backlog, or if the connection waits for its handler.
   std::optional<env::MonotonicTime> stalled_since() const;
+  /// Since when the connection has waited for a request, if it is within the limit for connections
+  /// and its sender is unknown: neither another node, nor named by any of its requests.
+  std::optional<env::MonotonicTime> unknown_and_idle_since() const;
   size_t backlog_bytes() const { return counted_backlog_bytes_; }
 
   // -- For the worker.
@@ -156,6 +159,8 @@ class Connection {
   bool step();
   bool need_more(bool within_request);
   bool step_head();
+  /// Lets a connection above the limit replace one whose sender is unknown. False if it cannot.
+  bool replace_unknown_sender();
   bool head_incomplete();
   bool refuse_large_head(bool target);
   /// False if the request will be refused whatever its body is.
@@ -203,7 +208,7 @@ class Connection {
   const bool is_admitted_;  ///< See env::Network::admits().
   const ConnectionSlot slot_;
   std::shared_ptr<const void> sender_place_;  ///< See Handler::place_for_connection().
-  const bool probes_only_;  ///< Above the limit for connections: only probes are answered.
+  bool probes_only_;  ///< Above the limit for connections: only probes are answered.
   State state_ = State::kHead;
 
   ReadBuffer in_;

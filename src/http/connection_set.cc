@@ -174,6 +174,20 @@ void ConnectionSet::close_stalled() {
   }
 }
 
+bool ConnectionSet::close_unknown_sender() {
+  Connection* oldest = nullptr;
+  env::MonotonicTime oldest_since{INT64_MAX};
+  for (const auto& connection : connections_) {
+    const std::optional<env::MonotonicTime> since = connection->unknown_and_idle_since();
+    if (!since || *since >= oldest_since) continue;
+    oldest = connection.get();
+    oldest_since = *since;
+  }
+  if (oldest == nullptr) return false;
+  oldest->abort();
+  return true;
+}
+
 void ConnectionSet::retire(Connection& connection) {
   const size_t place = connection.place;
   MR_ASSERT(place < connections_.size() && connections_[place].get() == &connection);

@@ -43,6 +43,7 @@ class Handler {
   }
   /// A place among the connections of the sender, which the connection keeps until it closes. Null:
   /// the request names no sender, so the next one is asked about. An error refuses the connection.
+  /// A connection above the limit that gets a place replaces an idle one that has none.
   virtual Result<std::shared_ptr<const void>> place_for_connection(const RequestHead&,
                                                                    const env::Peer&) {
     return std::shared_ptr<const void>();
@@ -154,6 +155,8 @@ class ConnectionSet {
   void flush_later(Connection& connection);
   /// The connection's part of the backlog has changed.
   void change_backlog(Connection& connection, size_t bytes_before, size_t bytes);
+  /// Closes the connection with the earliest unknown_and_idle_since(). False if there is none.
+  bool close_unknown_sender();
   /// The connection has ended: destroys it later, when the current call has returned.
   void retire(Connection& connection);
 
