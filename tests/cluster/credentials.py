@@ -77,7 +77,7 @@ class Company:
             eventually(lambda: store_admits(node, port, Pair("probe", ca)), "the store serves")
         return port
 
-    def ctl(self, *words: object, status: int = 0) -> str:
+    def ctl(self, *words: object, status: int | None = 0) -> str:
         """Returns stdout and stderr."""
         options = ["--endpoints", self.cluster[1].url, "--security-dir", self.cluster.security.path]
         return run_ctl([*options, *words], status)
@@ -88,10 +88,10 @@ class Company:
         return run_ctl([*options, *words], status)
 
 
-def run_ctl(words: list[object], status: int) -> str:
+def run_ctl(words: list[object], status: int | None) -> str:
     command = [str(word) for word in (BIN / "multiraftctl", *words)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
-    assert done.returncode == status, done
+    assert status in (None, done.returncode), done
     return done.stdout + done.stderr
 
 

@@ -192,8 +192,12 @@ def test_GroupThatIsDown_LeavesTheKeysProtected_AndIsSavedLater(new_cluster, loc
     follower.wait()
     cluster[4].start()
     location.follow([node])
-    eventually(lambda: len(location.inspect(node)["archives"]) > 1, "the groups are saved", 120)
-    location.next_point(node)  # Earlier points still lack the group.
+
+    def has_complete_point():
+        location.next_point(node)  # Earlier points still lack the group.
+        return location.run(node, "verify", status=None).returncode == 0
+
+    eventually(has_complete_point, "the group is saved", 120)
     assert values_of(read_items(restored(new_cluster, location), group_space(7))) == {"k": "v"}
 
 

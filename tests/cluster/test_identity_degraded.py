@@ -224,7 +224,9 @@ def test_NodeThatFallsBehind_EndsWatches_AndClientsFailOver(site: Site) -> None:
     of_store = credentials.open(etcd_host(3), site.store, credentials.of_store)
     store_watch = open_watch(of_store, "/v3/watch", create)
     disk.freeze()
-    assert "have not confirmed it: 3" in site.company.ctl("user", "set", "ann", "reader:1")
+    # The exit status depends on whether the node has already noticed that it is behind.
+    output = site.company.ctl("user", "set", "ann", "reader:1", status=None)
+    assert "have not confirmed it: 3" in output
     watch.read()
     read_to_end(store_watch)
     assert "credentials failed" in node.request("GET", "/readyz?verbose").text()
