@@ -608,9 +608,7 @@ Result<ApplyResult> Applier::apply_one(const Command& command, CommandView& view
   // The rows of a frozen range may be its neighbour's by now, on some nodes.
   if (view.kind == CommandKind::kCheckpoint && !descriptor.frozen) checkpoint_ = command.index;
   if (view.kind == CommandKind::kStep) return apply_step(view, descriptor, command.index, rows);
-  if (view.kind == CommandKind::kStore) {
-    return result_of(store_.apply(command, view, descriptor, rows));
-  }
+  if (view.kind == CommandKind::kStore) return store_.apply(command, view, descriptor, rows);
   const Revision revision = descriptor.revision_at(command.index);
   if (view.kind == CommandKind::kPin) {
     const ResultCode code =

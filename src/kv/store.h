@@ -14,6 +14,7 @@
 
 #include "kv/store/effect_budget.h"
 #include "kv/store/long_commands.h"
+#include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
@@ -71,6 +72,7 @@ struct StoreEffect {
   size_t removed_bytes = 0;  ///< Size of the rows that are removed.
   size_t other_bytes = 0;    ///< Memory that the derived class holds.
   uint64_t cost = 0;         ///< The admission::Cost on this replica, which the engine sets.
+  SharedBytes receipt;       ///< Becomes the data of the ApplyResult. See StoreInterest::receipts.
 };
 
 /// What this node wants to know about commands, besides their rows.
@@ -78,6 +80,7 @@ struct StoreInterest {
   uint64_t asker = 0;     ///< The answers of commands with this asker; 0: none.
   bool events = false;    ///< The changed keys.
   bool previous = false;  ///< With each of them the version before.
+  bool receipts = false;  ///< For the other askers. A leader returns them with its results.
 };
 
 /// Executes the commands of all stores of a node, and hears what became of them. Calls about a

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/progress.h"
+#include "etcd/mvcc/receipt.h"
 
 namespace multiraft::mvcc {
 namespace {
@@ -23,6 +24,8 @@ Writer::Writer(kv::StoreRows& rows, const AnswerMemory& memory, Applied& out)
       before_(state_.meta) {}
 
 void Writer::read_for_answer(absl::FunctionRef<void()> read) {
+  // A receipt is seldom used, so it must not cost the leader a read.
+  answer_lost_ = answer_lost_ || !is_ours();
   if (!state_.ok() || answer_lost_) return;
   // Only the responding replica gets here, and its read may exceed a memory limit of this node or
   // find a damaged row that no other replica reads. The others apply the command regardless, so
@@ -164,6 +167,10 @@ Status Writer::finish() {
   out_.answer.charges = state_.take_charges();
   if (answer_lost_) out_.answer = {etcd_api::kAppliedWithoutAnswer};
   if (out_.answer.header != nullptr) out_.answer.header->set_revision(meta().revision);
+  if (!is_ours()) {
+    const Answer answer = std::exchange(out_.answer, {});
+    if (answer.response) out_.receipt = encode_receipt(out_.kind, *answer.response);
+  }
   out_.other_bytes = state_.answer_bytes() + event_bytes_ + out_.leases.size() * sizeof(Lease);
   return Status::ok();
 }

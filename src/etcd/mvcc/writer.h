@@ -33,8 +33,8 @@ class Writer {
   /// A new response, or null if this node does not answer the command.
   template <class Response>
   Response* answer() {
-    const bool is_ours = out_.origin.asker != 0 && out_.origin.asker == out_.interest.asker;
-    return is_ours ? &out_.answer.begin<Response>(0) : nullptr;
+    const bool is_wanted = out_.origin.asker != 0 && (is_ours() || out_.interest.receipts);
+    return is_wanted ? &out_.answer.begin<Response>(0) : nullptr;
   }
   /// Runs reads that only the responding replica performs. They must not refuse the command,
   /// because the other replicas apply it. If they are refused, only the response is lost.
@@ -56,6 +56,7 @@ class Writer {
   Status finish();
 
  private:
+  bool is_ours() const { return out_.origin.asker == out_.interest.asker; }
   void write(Version version, const Head& old);
   void set_attached(int64_t lease, std::string_view key, bool attached);
   void add_event(const Version& version, const Head& old);

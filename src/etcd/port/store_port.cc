@@ -24,9 +24,11 @@ constexpr int64_t kForeverNs = INT64_MAX / 2;
 constexpr int64_t kRelayConnectNs = 2 * env::kSecond;
 constexpr int64_t kRelayCheckNs = env::kSecond;
 constexpr int64_t kLimitWarningNs = 60 * env::kSecond;
-/// How long running calls may take when the node stops, and when a replica comes or goes.
+/// How long running calls may take when the node stops.
 constexpr int64_t kStopDrainNs = 3 * env::kSecond;
-constexpr int64_t kMoveDrainNs = 7 * env::kSecond;
+/// The same when clients move to another member. A write may wait for admission and then time out,
+/// and its client must get that response instead of a closed connection.
+constexpr int64_t kMoveDrainNs = 15 * env::kSecond;
 /// The buffers of a TLS session.
 constexpr size_t kTlsSessionBytes = size_t{32} * 1024;
 

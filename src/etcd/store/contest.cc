@@ -52,6 +52,8 @@ class Contender : public UnaryHandler, private WatchSink {
   /// If the key exists, for example because the client retries, it keeps its create revision and
   /// thus its place in the queue. We put it anyway to change its mod revision, so that a delayed
   /// withdraw() of the earlier call cannot delete it.
+  bool needs_local_result() const override { return true; }
+
   void claim() {
     auto txn = std::make_unique<etcdserverpb::TxnRequest>();
     etcdserverpb::PutRequest& put = *txn->add_success()->mutable_request_put();

@@ -151,7 +151,7 @@ void Handler::propose_at_once(mvcc::Kind kind, std::unique_ptr<google::protobuf:
       [kind, request = std::move(request)](mvcc::Origin origin) {
         return mvcc::encode_request(kind, origin, *request);
       },
-      Proposals::Terms::kAny,
+      needs_local_result() ? Proposals::Terms::kAny : Proposals::Terms::kAnyWithReceipt,
       [self = shared_from_this(), done = std::move(done)](mvcc::Applied& applied) mutable {
         done(applied);
       });
@@ -235,6 +235,10 @@ void Handler::on_cut_off() {
 
 void Handler::on_tied() {
   if (!is_inspection(*call_)) fail(has_proposed_ ? etcd_api::kTimedOut : kReplicasDiffer);
+}
+
+void Handler::on_weak() {
+  if (is_parked_ || permits_awaited_ > 0) fail(has_proposed_ ? etcd_api::kTimedOut : kCatchingUp);
 }
 
 void UnaryHandler::on_message(std::string_view message) {

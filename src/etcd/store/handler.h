@@ -85,6 +85,8 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   bool accepts_local_state() const;
   void on_cut_off();
   void on_tied();
+  /// Ends the call if it waits for the replica to catch up.
+  void on_weak();
   /// Called whenever the sweep of compacted versions has advanced.
   virtual void on_swept() {}
 
@@ -99,6 +101,8 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   virtual void release() {}
   /// The call was parked, and may continue now.
   virtual void on_unparked() {}
+  /// True if the callbacks of proposals continue with the state of this replica.
+  virtual bool needs_local_result() const { return false; }
   /// True if the read may go on; otherwise the call is failed.
   bool admits(const host::ReadPermit& permit);
 
@@ -113,6 +117,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   std::unique_ptr<PieceSender> pieces_;
   size_t held_bytes_ = 0;
   admission::Charge request_memory_;
+  uint32_t permits_awaited_ = 0;
   bool is_parked_ = false;
   bool is_released_ = false;
   bool has_proposed_ = false;
@@ -134,10 +139,12 @@ class UnaryHandler : public Handler {
 
 template <class Work, class Done>
 void Handler::read(host::ReadMode mode, RowReader::Effort effort, Work work, Done done) {
+  ++permits_awaited_;
   store_->context().host.read(
       store_->group(), mode,
       [self = shared_from_this(), effort, work = std::move(work),
        done = std::move(done)](const host::ReadPermit& permit) mutable {
+        --self->permits_awaited_;
         if (!self->admits(permit)) return;
         Handler* const handler = self.get();
         handler->store_->rows().read(

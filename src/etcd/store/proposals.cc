@@ -1,13 +1,22 @@
 #include "etcd/store/proposals.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "etcd/mvcc/receipt.h"
+#include "kv/command.h"
 
 namespace multiraft::etcd {
+namespace {
+
+/// The result of a command in an entry whose term is too late.
+constexpr auto kWithoutEffect = static_cast<uint64_t>(kv::ResultCode::kEnded);
+
+}  // namespace
 
 Proposals::Proposals(Context& context, GroupId group)
     : context_(context), group_(group), timer_(context.executor, [this] { end_late(); }) {}
@@ -31,26 +40,59 @@ void Proposals::send(uint64_t call, Pending& pending) {
   // The term limits where this copy of the command can take effect, which makes a later retry safe.
   // We never send 0, because that would allow every term.
   pending.term = std::max(term_, Term(1));
+  pending.result.reset();
   context_.host.write(
       group_, pending.encode({context_.asker, call, pending.term.value}), context_.executor,
       if_alive(lifetime_, [this, call, term = pending.term](const host::WriteResult& result) {
-        on_written(call, term, result.status);
+        on_written(call, term, result);
       }));
 }
 
-void Proposals::on_written(uint64_t call, Term term, const Status& status) {
-  // Neither of these results settles the proposal. A committed entry has no effect if its term is
-  // too late, and an entry with an unknown outcome may still commit. The proposal stays pending
-  // until it is applied, retried or timed out.
-  if (status || status.code() == StatusCode::kUnknownOutcome) return;
+void Proposals::on_written(uint64_t call, Term term, const host::WriteResult& written) {
   const auto found = pending_.find(call);
-  // A failure of an earlier copy says nothing about the copy that was sent in a later term.
+  // The result of an earlier copy says nothing about the copy that was sent in a later term.
   if (found == pending_.end() || found->second.term != term) return;
-  const bool is_overtaken = status.code() == StatusCode::kNotLeader ||
-                            (status.code() == StatusCode::kUnavailable && has_leader_);
-  // The command failed because the leader changed, so repeat_before() will send it again.
-  if (is_overtaken && term < term_) return;
-  fail(call, to_error(status));
+  const StatusCode code = written.status.code();
+  const bool is_overtaken =
+      code == StatusCode::kNotLeader || (code == StatusCode::kUnavailable && has_leader_);
+  // A committed entry has no effect if its term is too late, and an entry with an unknown outcome
+  // may still commit. After a change of the leader, repeat_before() will send the command again.
+  // In these cases, the proposal stays pending until it is applied, retried or timed out.
+  if (written.status || code == StatusCode::kUnknownOutcome) {
+    found->second.result = written.result;
+  } else if (is_overtaken && term < term_) {
+    found->second.result = ApplyResult{kWithoutEffect, {}};
+  } else {
+    return fail(call, to_error(written.status));
+  }
+  if (is_weak_) end_without_applying(call);
+}
+
+void Proposals::set_weak(bool is_weak) {
+  is_weak_ = is_weak;
+  if (!is_weak) return;
+  // The callbacks may propose again.
+  for (const uint64_t call : std::ranges::to<std::vector>(std::views::keys(pending_))) {
+    end_without_applying(call);
+  }
+}
+
+void Proposals::end_without_applying(uint64_t call) {
+  const auto found = pending_.find(call);
+  if (found == pending_.end()) return;
+  Pending& pending = found->second;
+  if (pending.terms != Terms::kAnyWithReceipt || !pending.result) return;
+  if (pending.result->code == kWithoutEffect) {
+    return pending.term < term_ ? send(call, pending) : fail(call, kCatchingUp);
+  }
+  std::optional<mvcc::Answer> answer = mvcc::decode_receipt(pending.result->data.view());
+  if (!answer) return fail(call, etcd_api::kTimedOut);
+  MR_COVERAGE("store: weak replica responds with the leader's receipt");
+  mvcc::Applied applied;
+  applied.meta.revision = answer->header->revision();
+  applied.answer = std::move(*answer);
+  promised_revision_ = std::max(promised_revision_, applied.meta.revision);
+  pending_.extract(found).mapped().done(applied);
 }
 
 void Proposals::on_applied(mvcc::Applied& applied) {

@@ -171,6 +171,10 @@ void Store::set_weak(bool is_weak) {
     --strong_looks_missing_;
   }
   if (hands_over() != handed_over) tell_port();
+  proposals_.set_weak(is_weak);
+  if (!is_weak) return;
+  // The port has begun to relay, so a client that retries reaches another member.
+  for_each_handler([](Handler& handler) { handler.on_weak(); });
 }
 
 void Store::tell_port() {
@@ -311,7 +315,7 @@ void Store::on_loaded(Result<Loaded> loaded) {
 }
 
 kv::StoreInterest Store::interest() const {
-  return {context_.asker, watchers_.wants_events(), watchers_.wants_previous()};
+  return {context_.asker, watchers_.wants_events(), watchers_.wants_previous(), status_.leads};
 }
 
 void Store::on_committed(std::span<const std::unique_ptr<kv::StoreEffect>> effects) {

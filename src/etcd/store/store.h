@@ -87,7 +87,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   const Lifetime& lifetime() const { return lifetime_; }
   /// True if the state is loaded, and is at least as new as any that this node has served before.
   bool is_ready() const {
-    return has_caught_up_ && status_.is_current() && !status_.awaits_version;
+    return has_caught_up_ && status_.is_current() && !status_.awaits_version &&
+           status_.meta.revision >= proposals_.promised_revision();
   }
   /// Holds the call until is_ready(), or fails it after the request timeout.
   void park(Handler& handler);

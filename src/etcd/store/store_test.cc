@@ -20,6 +20,69 @@ TEST_F(Writes, ThroughAFollower_AreThereWhenTheyAreAnswered) {
   }
 }
 
+/// Member 1 can apply nothing, because its disk hangs.
+class WeakMember : public testing::SimStoreTest {
+ protected:
+  void set_hung(bool hangs) { hosts_.machine(1).set_paused("log-0", hangs); }
+  void TearDown() override {
+    set_hung(false);
+    SimStoreTest::TearDown();
+  }
+  static etcdserverpb::RangeRequest range_of(const std::string& key) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    return request;
+  }
+};
+
+TEST_F(WeakMember, CompletesRunningWrites_WithTheResponsesOfTheLeader) {
+  const int64_t before = put(1, "k");
+  set_hung(true);
+  const Client early = start_put(1, "k");
+  pass_s(0.5);
+  ASSERT_FALSE(early.call->has_ended());
+  etcdserverpb::TxnRequest txn;
+  txn.add_success()->mutable_request_delete_range()->set_key("k");
+  const Client late = start(1, "/etcdserverpb.KV/Txn", txn);
+  at(1).set_weak(true);
+
+  EXPECT_EQ(early.take<etcdserverpb::PutResponse>().header().revision(), before + 1);
+  const auto response = next<etcdserverpb::TxnResponse>(late);
+  EXPECT_EQ(response.header().revision(), before + 2);
+  EXPECT_EQ(response.header().member_id(), 2U);
+  ASSERT_EQ(response.responses_size(), 1);
+  EXPECT_EQ(response.responses(0).response_delete_range().deleted(), 1);
+  EXPECT_EQ(at(1).status().meta.revision, before);
+}
+
+TEST_F(WeakMember, ThatHasRespondedForTheLeader_ServesNoOlderState) {
+  set_hung(true);
+  const Client write = start_put(1, "k");
+  at(1).set_weak(true);
+  ASSERT_EQ(outcome(write), "");
+  EXPECT_FALSE(at(1).is_ready());
+  set_hung(false);
+  ASSERT_TRUE(until_current());
+  EXPECT_EQ(version_of(1, "k"), 1);
+}
+
+TEST_F(WeakMember, EndsOtherRunningCalls_WithErrorsThatSayWhetherTheyRan) {
+  put(1, "k");
+  set_hung(true);
+  etcdserverpb::PutRequest reading;
+  reading.set_key("k");
+  reading.set_prev_kv(true);
+  const Client write = start(1, "/etcdserverpb.KV/Put", reading);
+  pass_s(0.2);
+  const Client read = start(1, "/etcdserverpb.KV/Range", range_of("k"));
+  pass_s(0.2);
+  at(1).set_weak(true);
+
+  EXPECT_EQ(write.call->outcome, etcd_api::kTimedOut.text);
+  EXPECT_EQ(read.call->outcome, kCatchingUp.text);
+  EXPECT_EQ(version_of(0, "k"), 2);
+}
+
 TEST_F(Writes, BeyondTheLimitsThatOtherReplicasKnow_AreAppliedByAll) {
   registry::StoreRecord raised = record_;
   raised.settings.chosen_limits =

@@ -31,6 +31,10 @@ bool is_shortage(const Status& status) {
   return status.code() == StatusCode::kNoSpace || status.code() == StatusCode::kOverloaded;
 }
 
+ApplyResult result_with(ResultCode code, SharedBytes receipt = {}) {
+  return {static_cast<uint64_t>(code), std::move(receipt)};
+}
+
 size_t memory_of(const StoreEffect& effect) {
   size_t bytes = effect.other_bytes;
   for (const auto& change : effect.rows) bytes += change.first.size() + change.second.size();
@@ -239,15 +243,15 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   return {std::move(run), 0, retries.obstacle()};
 }
 
-Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& command,
-                                      RangeDescriptor& descriptor, RowStore& rows) {
+Result<ApplyResult> StoreRunner::apply(const Command& entry, const CommandView& command,
+                                       RangeDescriptor& descriptor, RowStore& rows) {
   if (prepared_ && prepared_->is_ready) MR_RETURN_IF_ERROR(prepared_->failure);
   std::unique_ptr<StoreEffect> effect;
   const size_t ready = prepared_ ? prepared_->skip_to(entry.index) : 0;
   if (ready > 0) effect = std::move(prepared_->items[prepared_->next].effect);
   if (ready <= 1) forget();
-  if (descriptor.kind == RangeDescriptor::Kind::kRange) return ResultCode::kBadCommand;
-  if (is_too_late(entry, command)) return ResultCode::kEnded;
+  if (descriptor.kind == RangeDescriptor::Kind::kRange) return result_with(ResultCode::kBadCommand);
+  if (is_too_late(entry, command)) return result_with(ResultCode::kEnded);
   if (effect == nullptr) {
     Result<std::unique_ptr<StoreEffect>> made =
         run_metered(*machine_, command.value, *rows.store_rows(), machine_->interest(group_));
@@ -269,8 +273,9 @@ Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& c
   effect->rows.clear();
   rows.count_erased(effect->removed_bytes);
   rows.forget_changes(revision);
+  ApplyResult result = result_with(ResultCode::kApplied, std::move(effect->receipt));
   rows.report(std::move(effect));
-  return ResultCode::kApplied;
+  return result;
 }
 
 }  // namespace multiraft::kv

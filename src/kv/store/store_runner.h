@@ -52,8 +52,8 @@ class StoreRunner {
   StateMachine::Prefetch prefetch(std::span<const Command> commands,
                                   std::shared_ptr<const KvReader> applied, Spilling spilling = {});
   /// The first command that writes a row makes an explicit group a store.
-  Result<ResultCode> apply(const Command& entry, const CommandView& command,
-                           RangeDescriptor& descriptor, RowStore& rows);
+  Result<ApplyResult> apply(const Command& entry, const CommandView& command,
+                            RangeDescriptor& descriptor, RowStore& rows);
   /// Call this after the state was replaced.
   void forget() { prepared_.reset(); }
 
