@@ -143,6 +143,10 @@ class NodeHostImpl final : public NodeHost {
   std::optional<int64_t> engine_stalled_ns() const override {
     return longest_stall_ns(&Worker::engine_stalled_since);
   }
+  std::optional<int64_t> worker_stalled_ns() const override {
+    const int64_t ns = now() - node_.pulses.all_well_at();
+    return ns >= 2 * node_.options.election_ns ? std::optional(ns) : std::nullopt;
+  }
   uint64_t replicas_to_upgrade() const override { return sum_of(&Worker::replicas_to_upgrade); }
   uint64_t write_bytes_waiting() const override { return sum_of(&Worker::write_bytes_waiting); }
   const DiskGuard& disk() const override { return *node_.disk; }

@@ -183,6 +183,10 @@ class NodeHost {
   virtual void drain(int64_t timeout_ns, env::Executor& reply_on, Callback<void()> done) = 0;
   /// Closes connections, logs and threads. Blocks; not to be called from a worker's thread.
   virtual void stop() = 0;
+
+  /// For how long a worker, or the disk of its log, has been hanging, if that is at least two
+  /// election timeouts. The other nodes consider this one silent meanwhile.
+  virtual std::optional<int64_t> worker_stalled_ns() const { return std::nullopt; }
 };
 
 }  // namespace multiraft::host

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "host/testing/sim_hosts.h"
+#include "host/worker/worker_count.h"
 
 namespace multiraft::host::testing {
 namespace {
@@ -176,6 +177,49 @@ TEST_F(WeakReplicaTest, StoppingNode_ReturnsWrites_UnlessItMayHaveBeenRemoved) {
     EXPECT_EQ(refusal.code(), StatusCode::kUnavailable);
     EXPECT_FALSE(is_only_here(refusal));
   }
+}
+
+/// The second worker has no replica, but a node sends no pulse while it hangs.
+class HungWorkerTest : public ::testing::Test {
+ protected:
+  static HostOptions with_two_workers() {
+    HostOptions options;
+    options.workers = 2;
+    return options;
+  }
+  HungWorkerTest() { hosts_.pass(3 * SimHosts::kElectionNs); }
+  ~HungWorkerTest() override {
+    for (size_t node = 0; node < SimHosts::kNodes; ++node) set_hung(node, false);
+  }
+  void set_hung(size_t node, bool hangs) { hosts_.machine(node).set_paused("worker-1", hangs); }
+  static GroupId group_of_first_worker() {
+    GroupId group{1};
+    while (worker_of_group(group, 2) != 0) ++group.value;
+    return group;
+  }
+
+  const GroupId group_ = group_of_first_worker();
+  SimHosts hosts_{1, with_two_workers(), group_};
+};
+
+TEST_F(HungWorkerTest, BusyLeaderOnAnotherWorker_HandsOver_AndGetsNoLeadershipBack) {
+  set_hung(0, true);
+  for (int i = 0; i < 40; ++i) {
+    ASSERT_TRUE(hosts_.put(1, "k", "v").is_ok());
+    hosts_.pass(SimHosts::kHeartbeatNs);
+  }
+  EXPECT_FALSE(hosts_.leads(0));
+  for (const size_t node : {1U, 2U}) {
+    hosts_.host(node).transfer_leadership(group_, ReplicaId::make(NodeId(1), 1));
+  }
+  hosts_.pass(SimHosts::kElectionNs);
+  EXPECT_FALSE(hosts_.leads(0));
+}
+
+TEST_F(HungWorkerTest, OnAllNodes_LeavesTheOtherGroupsWorking) {
+  for (size_t node = 0; node < SimHosts::kNodes; ++node) set_hung(node, true);
+  hosts_.pass(6 * SimHosts::kElectionNs);
+  EXPECT_TRUE(hosts_.put(1, "k", "v").is_ok());
 }
 
 TEST(OnlyHere, UnknownOutcomeThatQuotesSuchARefusal_IsNone) {

@@ -437,6 +437,12 @@ std::vector<ReadinessCheck> NodeService::readiness() {
               "stalled: it has not stored any applied write for " +
                   std::to_string(*stalled_ns / env::kMillisecond) + " ms"};
   }
+  ReadinessCheck workers{"workers", true, ""};
+  if (const std::optional<int64_t> stalled_ns = host.worker_stalled_ns(); stalled_ns && disk.ok) {
+    workers = {"workers", false,
+               "a worker has not run for " + std::to_string(*stalled_ns / env::kMillisecond) +
+                   " ms: give the node more CPU time, or restart it"};
+  }
   ReadinessCheck version{"version", true, ""};
   if (const uint64_t replicas = host.replicas_to_upgrade(); replicas > 0) {
     version = {"version", false,
@@ -462,6 +468,7 @@ std::vector<ReadinessCheck> NodeService::readiness() {
           restore_readiness(context_),
           std::move(disk),
           std::move(engine),
+          std::move(workers),
           std::move(version)};
 }
 

@@ -169,15 +169,18 @@ void Replica::tick() {
   // While the disk hangs its own vote does not become durable, so it could not win. A follower that
   // is far behind could, but would then delay all clients of the group. That holds only while it
   // has a leader, so it never keeps the group from electing one.
-  core_->set_electable(!stalled && !stopped() && !announced_.is_weak);
-  if (stalled) handle_disk_stall();
+  const bool yields = stalled || (services_.is_falling_silent() && !only_voter());
+  const bool is_slow = announced_.is_weak || (follows() && lane != nullptr && lane->refusing());
+  core_->set_electable(!yields && !stopped() && !is_slow);
+  if (yields) yield_leadership();
+  if (stalled && stall_lasts()) give_up_requests();
   hand_over_for_space();
   core_->tick();
   tick_pace();
   writes_.shrink();
   // Most of ten thousand groups have nobody waiting.
   if (busy() || !reads_.empty()) expire(now);
-  if (!stalled) announced_.yielded = false;
+  if (!yields) announced_.yielded = false;
   if (!services_.disk_stalled()) save_commit();
   if (core_->has_ready() || writes_.waiting() || reads_.gathering()) services_.activate(*this);
 }
@@ -197,7 +200,7 @@ bool Replica::only_voter() const {
   return conf.voters_outgoing.empty() && conf.voters == std::vector<ReplicaId>{replica()};
 }
 
-void Replica::handle_disk_stall() {
+void Replica::yield_leadership() {
   // The only voter of a group keeps its leadership and goes on serving reads.
   if (core_->role() == raft::Role::kLeader && !only_voter()) {
     if (!announced_.yielded) {
@@ -210,7 +213,9 @@ void Replica::handle_disk_stall() {
       core_->step_down();
     }
   }
-  if (!stall_lasts()) return;
+}
+
+void Replica::give_up_requests() {
   const std::string why = stall_status().message();
   // These reads wait for entries that cannot be applied before they are durable here.
   fail_reads(reads_.take_waiting(), only_here({StatusCode::kUnavailable, why}));

@@ -310,7 +310,8 @@ class Replica {
   /// leader, and refuses the others.
   std::vector<PendingWrite> take_growing_without_space();
 
-  void handle_disk_stall();
+  void yield_leadership();
+  void give_up_requests();
   bool only_voter() const;
   /// True if the log may be cut now.
   bool may_cut() const {

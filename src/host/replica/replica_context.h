@@ -31,6 +31,9 @@ class ReplicaContext {
   virtual bool disk_stalled() const = 0;
   /// True if the stall is so long that waiting clients get an error.
   virtual bool disk_stall_is_long() const = 0;
+  /// True for a short time after another worker has been found to hang. The other nodes then
+  /// consider this one silent, and some of their messages are not read.
+  virtual bool is_falling_silent() const { return false; }
   /// Explains the stall to clients that wait.
   virtual std::string disk_stall_message() const = 0;
   /// The same for an engine that accepts no batches.

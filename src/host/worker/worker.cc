@@ -101,6 +101,8 @@ void Worker::warn_of(const log::LogStats& stats) {
 
 void Worker::start() {
   transport_ = &node_.transport->worker(index_);
+  node_.pulses.worker_is_well(index_, now());
+  punctual_since_ = now();
   schedule_.start(options().heartbeat_ns);
   // After a restart of all nodes no group has a leader. Elect soon, but at different times, so that
   // ten thousand groups do not campaign at once (trap 48).
@@ -225,7 +227,7 @@ void Worker::run_answers() {
 void Worker::begin_interval() {
   disk_.watch(*log_, now());
   exchange_pulses();
-  if (disk_.stalled() || lanes_.stalled_since() || disk_low()) {
+  if (disk_.stalled() || lanes_.stalled_since() || disk_low() || is_falling_silent_) {
     // It is at their ticks that replicas hand over leadership and free disk space.
     for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
   }
@@ -242,6 +244,7 @@ void Worker::tick() {
     // The threads that use the disk are probably short of CPU time too.
     disk_.note_overload(now());
     lanes_.note_overload();
+    punctual_since_ = now();
   }
   if (replicas_.interval_begins()) begin_interval();
   if (late_ns > heartbeat_ns) {

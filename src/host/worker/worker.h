@@ -131,6 +131,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   bool disk_low() const override { return node_.disk->low(); }
   Status no_space_status() const override { return node_.disk->no_space_status(); }
   bool disk_stalled() const override { return disk_.stalled(); }
+  bool is_falling_silent() const override { return is_falling_silent_; }
   bool disk_stall_is_long() const override { return disk_.stall_is_long(); }
   std::string disk_stall_message() const override { return disk_.message(*log_, now()); }
   std::string engine_stall_text(const EngineLane& lane) const override {
@@ -340,6 +341,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   bool recovered_any_ = false;
   bool failed_ = false;
+  bool is_falling_silent_ = false;
+  env::MonotonicTime punctual_since_;  ///< The start, or the last tick that came late.
 
   /// Replicas that do not take part in their groups yet.
   struct Starting {

@@ -1,6 +1,7 @@
 // What a worker does when other nodes die, fall silent or return: it wakes groups that hibernate,
 // and lets them elect in an orderly way (trap 48).
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -13,7 +14,12 @@ void Worker::on_pulse(NodeId from, const wire::Pulse& pulse) { node_.pulses.rece
 
 void Worker::exchange_pulses() {
   nodes::PulseBoard& board = node_.pulses;
-  if (!disk_.stalled()) board.worker_is_well(index_);
+  if (!disk_.stalled()) board.worker_is_well(index_, now());
+  // While this worker is late too, the cause is overload, for which other nodes grant a grace
+  // period. Replicas yield only at the beginning, because a worker may hang on all nodes.
+  const int64_t missing_ns = now() - std::max(board.all_well_at(), punctual_since_);
+  is_falling_silent_ =
+      missing_ns >= options().election_ns && missing_ns < 3 * options().election_ns;
   if (index_ == 0) {
     if (const auto pulse = board.next_pulse()) transport_->send_to_all(*pulse);
   }

@@ -120,6 +120,8 @@ void Worker::barrier(GroupId group, Callback<void(Status)> done) {
 }
 
 void Worker::transfer_leadership(GroupId group, ReplicaId to) {
+  // A node whose pulses have stopped could win the election, but would be sent no requests.
+  if (is_silent(to.node()) && node_.pulses.heard().contains(to.node())) return;
   if (Replica* const replica = replicas_.find(group)) replica->transfer_leadership(to);
 }
 

@@ -1,5 +1,7 @@
 #include "nodes/liveness/pulse_board.h"
 
+#include <algorithm>
+
 namespace multiraft::nodes {
 namespace {
 
@@ -8,9 +10,15 @@ constexpr uint64_t kMissedMax = 2;
 
 }  // namespace
 
-void PulseBoard::worker_is_well(uint32_t worker) {
+void PulseBoard::worker_is_well(uint32_t worker, env::MonotonicTime now) {
   const MutexLock lock(mutex_);
   missed_[worker] = 0;
+  well_at_[worker] = now;
+}
+
+env::MonotonicTime PulseBoard::all_well_at() const {
+  const MutexLock lock(mutex_);
+  return std::ranges::min(well_at_);
 }
 
 std::optional<wire::Pulse> PulseBoard::next_pulse() {

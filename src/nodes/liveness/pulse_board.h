@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "env/clock.h"
 #include "multiraft/types.h"
 #include "wire/messages.h"
 
@@ -23,11 +24,14 @@ struct HeardPulses {
 class PulseBoard {
  public:
   /// `epoch` must differ from those of earlier processes of this node.
-  PulseBoard(uint32_t workers, uint64_t epoch) : missed_(workers), epoch_(epoch) {}
+  PulseBoard(uint32_t workers, uint64_t epoch)
+      : missed_(workers), well_at_(workers), epoch_(epoch) {}
 
   // -- This node.
   /// Each worker calls this once per heartbeat interval while its log completes writes.
-  void worker_is_well(uint32_t worker);
+  void worker_is_well(uint32_t worker, env::MonotonicTime now = {});
+  /// The time at which the worker that has been missing for longest was last well.
+  env::MonotonicTime all_well_at() const;
   /// Call this once per interval. There is no pulse while a worker hangs or its disk does: its
   /// groups must get other leaders (trap 37).
   std::optional<wire::Pulse> next_pulse();
@@ -42,6 +46,7 @@ class PulseBoard {
   mutable Mutex mutex_;
   std::vector<uint64_t> missed_
       MR_GUARDED_BY(mutex_);  ///< For each worker, intervals since it was well.
+  std::vector<env::MonotonicTime> well_at_ MR_GUARDED_BY(mutex_);
   uint64_t epoch_ MR_GUARDED_BY(mutex_);
   std::map<NodeId, HeardPulses> heard_ MR_GUARDED_BY(mutex_);
 };
