@@ -54,8 +54,8 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   }
 
   /// Nothing is held before every range is known to have a leader.
-  void start() {
-    replicas_ = replicas_of_span(ranges_.service, plan_->start, plan_->end);
+  void start(RangesByNode replicas) {
+    replicas_ = std::move(replicas);
     // After a failure all nodes are heard, because a former leader may always respond first.
     auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
       return self->measure(reports) && self->plan_->failures == 0;
@@ -93,10 +93,32 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     return true;
   }
 
+  /// The registry of a node that is behind may lack members. If the reports name such a member,
+  /// this starts the attempt again with it, and returns true.
+  bool restarts_with_more_members(const RangeReports& reports) {
+    bool has_more = false;
+    const auto add = [&](NodeId node, GroupId range) {
+      std::vector<service::CutRequest::Range>& asked = replicas_[node];
+      if (std::ranges::contains(asked, range, &service::CutRequest::Range::id)) return;
+      asked.push_back({range});
+      has_more = true;
+    };
+    for (const service::RangeReport& report : reports) {
+      if (report.leader) add(report.leader, report.range);
+      for (const ReplicaId voter : report.voters) add(voter.node(), report.range);
+    }
+    if (!has_more) return false;
+    MR_COVERAGE("cut: replicas name a member that the registry lacks");
+    std::make_shared<CutAttempt>(cuts_, request_.tenant, plan_, std::move(done_))
+        ->start(std::move(replicas_));
+    return true;
+  }
+
   void surveyed(const RangeReports& reports) {
     measure(reports);
     const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
     if (const std::optional<std::string> gap = first_gap(leaders, plan_->start, plan_->end)) {
+      if (restarts_with_more_members(reports)) return;
       if (std::optional<service::Error> error = unreachable_leader_error(ranges_, reports)) {
         plan_->needs_other_node = true;
         plan_->cause = error->detail;
@@ -176,7 +198,8 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   }
 
   void check() {
-    for (auto& [node, asked] : replicas_) {
+    RangesByNode nodes = replicas_;
+    for (auto& [node, asked] : nodes) {
       for (service::CutRequest::Range& range : asked) {
         const auto found = index_of_.find(range.id);
         if (found == index_of_.end()) continue;
@@ -191,7 +214,7 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
       return self->first_unconfirmed(reports) == nullptr;
     };
-    send(Stage::kCheck, std::move(replicas_), std::move(is_enough), &CutAttempt::checked);
+    send(Stage::kCheck, std::move(nodes), std::move(is_enough), &CutAttempt::checked);
   }
 
   /// Takes the reports that have arrived since the last call. A leader is confirmed as in a read
@@ -227,7 +250,10 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
 
   void checked(const RangeReports& reports) {
     has_held_ = false;  // The check has ended the holds.
-    if (const Leader* const leader = first_unconfirmed(reports)) return fail(leader->report);
+    if (const Leader* const leader = first_unconfirmed(reports)) {
+      if (!restarts_with_more_members(reports)) fail(leader->report);
+      return;
+    }
     Cut cut{{}, time_};
     for (const Leader& each : leaders_) {
       cut.position.emplace_hint(cut.position.end(), each.report.start, each.report.revision);
@@ -370,7 +396,8 @@ void Cuts::start_waiting(const Lane& lane) {
     }
     finish(lane, span);
   };
-  std::make_shared<CutAttempt>(*this, tenant, std::move(plan), std::move(share))->start();
+  std::make_shared<CutAttempt>(*this, tenant, plan, std::move(share))
+      ->start(replicas_of_span(ranges.service, plan->start, plan->end));
 }
 
 void Cuts::note_outcome(const std::string& tenant, const CutPlan& plan, const Routed<Cut>& reply) {
