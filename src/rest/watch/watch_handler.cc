@@ -263,11 +263,13 @@ void WatchHandler::open_replica(http::ExchangePtr exchange, const Caller& caller
         if (exchange->is_abandoned()) return;
         // A replica that has just moved here has no history yet, and one that is cut off gets no
         // changes. The other members may be better off.
+        // A node that has only just joined knows none of them, so its client must go elsewhere.
+        const bool knows_others = !spec.group || !service_.history_of(spec.group).empty();
         const bool is_elsewhere =
             reply.is_ok() ? !reply.value().watch
                           : (reply.error().code == StatusCode::kWrongNode && !redirects) ||
                                 reply.error().reason == service::kRangeMoved ||
-                                reply.error().code == StatusCode::kUnavailable;
+                                (reply.error().code == StatusCode::kUnavailable && knows_others);
         const bool is_closed = !reply.is_ok() && reply.error().reason == service::kRestoring;
         if (is_elsewhere && asks_others && !is_closed) {
           return watch_anywhere(std::move(exchange), caller, std::move(spec),
