@@ -38,11 +38,12 @@ bool needs_cluster_time(const Request& request) {
          !has_field(request, kTimeField);
 }
 
-/// The deletion or the count of a span takes time in proportion to its keys.
+/// A snapshot, a deletion or a count of a span takes time in proportion to its size.
 bool is_long_work(const Request& request) {
   const std::string_view target = request.target;
   const size_t query = target.find('?');
   const std::string_view path = target.substr(0, query);
+  if (path == "/v1/snapshots") return request.method == "POST";
   // The path of a single key may end with "/kv" too.
   if (!path.ends_with("/kv") || path.find("/kv/") != path.npos) return false;
   const auto has = [&](const char* text) { return target.find(text, query) != target.npos; };
