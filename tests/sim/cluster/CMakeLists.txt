@@ -46,17 +46,11 @@ target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 60)
 add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
 add_test(NAME multiraft_sim_history COMMAND multiraft_sim --schedule history --seeds 5)
-# The remainder of a seed by 11 chooses its weakness. These have a low disk, wait for snapshots,
-# stop, have damaged states, and have lost a log. README.md says what the other seeds still find.
-foreach(seed 11 1 4 5 9)
-  add_test(NAME multiraft_sim_weak_${seed} COMMAND multiraft_sim --schedule weak --replay ${seed})
-endforeach()
+# Eleven consecutive seeds have each kind of weakness once.
+add_test(NAME multiraft_sim_weak COMMAND multiraft_sim --schedule weak --seeds 11)
 if(NOT MR_SANITIZED)
-  foreach(first 15 20 22 26 31 33 37 42 44 48 53 55)
-    add_test(NAME multiraft_sim_weak_${first}
-             COMMAND multiraft_sim --schedule weak --first ${first} --seeds 2)
-    set_tests_properties(multiraft_sim_weak_${first} PROPERTIES LABELS ci TIMEOUT 900)
-  endforeach()
+  add_test(NAME multiraft_sim_weak_more COMMAND multiraft_sim --schedule weak --first 12 --seeds 77)
+  set_tests_properties(multiraft_sim_weak_more PROPERTIES LABELS ci TIMEOUT 900)
   # About one seed in twenty restarts a node before a new range has claimed its keys.
   add_test(NAME lost_majority_sim_more COMMAND lost_majority_test)
   set_tests_properties(lost_majority_sim_more PROPERTIES LABELS ci TIMEOUT 900

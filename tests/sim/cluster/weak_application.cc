@@ -5,14 +5,11 @@
 #include <utility>
 
 #include "base/coverage.h"
-#include "client/policy.h"
 #include "client/problem.h"
 #include "random_time.h"
 
 namespace multiraft::sim {
 namespace {
-
-constexpr std::string_view kSnapshotsPath = "/v1/snapshots";
 
 std::string text_at(const boost::json::value& object, const char* name) {
   const boost::json::value* const text = object.as_object().if_contains(name);
@@ -71,7 +68,7 @@ void WeakApplication::put(Space& space, const std::string& key, const std::strin
                           Next next) {
   client::Request put = request("PUT", space, "/kv/" + key);
   put.body = space.rows[key] = value;
-  call(std::move(put), [next = std::move(next)](const client::Response&) { next(); });
+  call(put, [next = std::move(next)](const client::Response&) { next(); });
 }
 
 void WeakApplication::remove(Space& space, Next next) {
@@ -127,7 +124,7 @@ void WeakApplication::transact(Space& space, Next next) {
   }
   txn.body.back() = ']';
   txn.body += '}';
-  call(std::move(txn), [this, compared, next = std::move(next)](const client::Response& response) {
+  call(txn, [this, compared, next = std::move(next)](const client::Response& response) {
     expect(boost::json::parse(response.body).at("succeeded").as_bool(),
            "a transaction finds another value of " + compared);
     next();
@@ -154,7 +151,7 @@ void WeakApplication::read_at_snapshot(Next next) {
   client::Request take = request("POST", keyspace_, "/snapshots");
   take.content_type = "application/json";
   take.body = R"({"ttl":30})";
-  call(std::move(take), [this, next = std::move(next)](const client::Response& response) {
+  call(take, [this, next = std::move(next)](const client::Response& response) {
     MR_COVERAGE("sim: a snapshot is taken beside a weak node");
     const std::string id = client::percent_encode(text_at(boost::json::parse(response.body), "id"));
     scan(keyspace_, "snapshot=" + id, {}, [this, id, next] {
@@ -166,26 +163,13 @@ void WeakApplication::read_at_snapshot(Next next) {
 
 // -- Calls.
 
-void WeakApplication::call(client::Request request, Take take) {
+void WeakApplication::call(const client::Request& request, Take take) {
   const std::string what = request.method + " " + request.target.substr(0, 40);
-  send(scene_.judge.begin(what, endpoints_), request, 0, std::move(take));
-}
-
-void WeakApplication::send(WeakJudge::CallId id, const client::Request& request, uint32_t failures,
-                           Take take) {
-  auto done = [this, id, request, failures,
+  auto done = [this, id = scene_.judge.begin(what, endpoints_), request,
                take = std::move(take)](Result<client::Response> response) {
     if (response && is_served(request, *response)) {
       scene_.judge.succeed(id);
       return scene_.executor->post([take, served = std::move(*response)] { take(served); });
-    }
-    // The client does not know that requests about snapshots are safe to retry, so the tools and
-    // the libraries do that in a loop of their own.
-    const bool is_in_doubt = response ? response->status == 504
-                                      : response.status().code() == StatusCode::kUnknownOutcome;
-    if (is_in_doubt && request.target.starts_with(kSnapshotsPath)) {
-      return scene_.after(client::policy::pause_ns(failures, ""),
-                          [=, this] { send(id, request, failures + 1, take); });
     }
     scene_.judge.fail(
         id, response ? response->endpoint + ": " + response->body : response.status().to_string());

@@ -48,8 +48,7 @@ class WeakApplication {
   void write_and_follow(Space& space, Next next);
   void read_at_snapshot(Next next);
 
-  void call(client::Request request, Take take);
-  void send(WeakJudge::CallId id, const client::Request& request, uint32_t failures, Take take);
+  void call(const client::Request& request, Take take);
   client::Request request(const char* method, const Space& space, const std::string& rest) const;
   std::string any_key();
   std::string new_value();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/policy.h"
+#include "etcd/api/errors.h"
 #include "etcd/api/rpc.pb.h"
 #include "random_time.h"
 
@@ -50,7 +51,9 @@ void WeakStoreClient::attempt(uint32_t failures) {
   const uint64_t node = member_behind(nodes_[failures % nodes_.size()]);
   const auto on_end = [this, failures](grpc::Code code, const std::string& text) {
     attempt_.reset();
-    if (code == grpc::Code::kUnavailable) return retry(failures, text);
+    if (code == grpc::Code::kUnavailable || text == etcd_api::kTooManyRequests.text) {
+      return retry(failures, text);
+    }
     if (code != grpc::Code::kOk) return scene_.judge.fail(id_, text);
     scene_.judge.succeed(id_);
     std::exchange(take_, nullptr)(response_);
@@ -72,7 +75,9 @@ uint64_t WeakStoreClient::member_behind(uint64_t node) const {
     return scene_.machines.node(id).takes_store_calls();
   };
   if (takes_calls(node) || !scene_.machines.node(node).serves()) return node;
-  const auto member = std::ranges::find_if(nodes_, takes_calls);
+  const auto member = std::ranges::find_if(nodes_, [&](uint64_t id) {
+    return takes_calls(id) && !scene_.machines.node(node).host().is_silent(0, NodeId(id));
+  });
   return member == nodes_.end() ? node : *member;
 }
 
