@@ -22,16 +22,17 @@ def test_Job_CreatesTheSecretOnce_AndCannotReadIt(namespace, image, folder):
     run("install", "-d", "-m", "1777", scratch)
     job = image.command(
         [word.replace("$(NAMESPACE)", "db") for word in pod["spec"]["containers"][0]["command"]],
-        namespace.plane.write_account(pod, account),
+        namespace.plane.write_account(pod, account) | {"NODE_KEYS": "2"},
         mounts={"/run/secrets/kubernetes.io/serviceaccount:ro": account, "/tmp": scratch},
         network="host")
-    mounted = namespace.kubectl("get", "statefulset", "multiraft",
-                                "--output=jsonpath={..secretName}")
+    mounted, keys = namespace.kubectl("get", "statefulset", "multiraft",
+                                      "--output=jsonpath={..secretName}").split()
 
     assert "created" in run(*job)
     files = secret(mounted)
     of_admin = {"ca.key", "client-ca.key", "admin.token"}
-    assert {"ca.crt", "tls.key", "gossip.keys"} <= set(files) and not of_admin & set(files)
+    assert {"ca.crt", "gossip.keys"} <= set(files) and not {"tls.key", *of_admin} & set(files)
+    assert set(secret(keys)) == {f"multiraft-{n}.{kind}" for n in (0, 1) for kind in ("crt", "key")}
     admin = secret(f"{mounted}-admin")
     assert of_admin <= set(admin) and admin["ca.crt"] == files["ca.crt"]
     assert "is kept" in run(*job)
