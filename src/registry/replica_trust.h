@@ -7,7 +7,7 @@
 
 namespace multiraft::registry {
 
-/// What the comparisons of a group's replicas say about the one on a node.
+/// Whether a node's replica can be trusted, according to the comparisons within its group.
 enum class ReplicaTrust : uint8_t {
   kTrusted,
   kTied,   ///< No replica is known to be right, so none serves results.

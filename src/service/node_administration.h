@@ -87,9 +87,9 @@ class NodeAdministration final : public Administration {
   const NodeServiceContext& context_;
   env::Executor& executor_;
   GroupFinder& finder_;
-  /// Each keeps old versions of keys in the engine, and a thread of the pool busy.
+  /// Each running backup keeps old versions of keys in the engine, and a thread of the pool busy.
   static constexpr size_t kBackupsMax = 4;
-  admission::Quota backups_{kBackupsMax, admission::Resource::kRequests};  ///< Those under way.
+  admission::Quota backups_{kBackupsMax, admission::Resource::kRequests};
 };
 
 }  // namespace multiraft::service

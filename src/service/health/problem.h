@@ -8,7 +8,7 @@
 namespace multiraft::service {
 
 /// Health lists problems in this order, so a cause must come before its effects. Users match on
-/// these names, which therefore never change. docs/operate/health.md explains each of them.
+/// these names, which therefore never change. docs/reference/health.md explains each of them.
 inline constexpr std::string_view kProblemCodes[] = {
     "nodes_too_old",
     "version_too_low",
