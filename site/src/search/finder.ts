@@ -11,13 +11,15 @@ const RESULTS_WANTED = 5;
 export type Finder = (query: string) => Passage[];
 
 /**
- * A passage that has the query as its name comes before those that only mention it. The exact
- * spelling tells the error code `compacted` from the class `Compacted`.
+ * A passage that has the query as its name, or as the name of its file, comes before those that
+ * only mention it. The exact spelling tells the error code `compacted` from the class `Compacted`.
  */
-function nameBoost({ heading, variable }: Passage, query: string, name: string): number {
-  if (heading === query) return 8;
+function nameBoost(passage: Passage, query: string, name: string): number {
+  const { url, heading, variable = "", keywords = "" } = passage;
+  if (heading === query || url.endsWith(`/${name}.html`)) return 8;
   const own = nameOf(heading);
-  if (own === name || (variable && nameOf(variable) === name)) return 4;
+  const aliases = [variable, ...keywords.split(",")].filter(Boolean).map(nameOf);
+  if (own === name || aliases.includes(name)) return 4;
   return stemmer(own) === stemmer(name) ? 3 : 1;
 }
 

@@ -9,11 +9,15 @@ import { INDEX_OPTIONS, isFlag, type Passage, type SearchData, wordsOf } from ".
 
 type Draft = Omit<Passage, "id">;
 
-/** The first match counts. Most readers use or operate a cluster, and do not change its code. */
+/**
+ * The first match counts. Most readers use or operate a cluster, and do not change its code. A
+ * guide comes before the reference page with its rules.
+ */
 const WEIGHTS: [RegExp, number][] = [
   [/^docs\/(adr|formats|internals)\/|^docs\/README|^api\/(python-asyncio|http-routes)/, 0.3],
   [/^api\/|^docs\/reference\/metrics/, 0.5],
   [/^docs\/reference\/errors/, 1.5],
+  [/^docs\/reference\//, 0.8],
   [/^docs\/|^README/, 1],
   [/^/, 0.2],
 ];
@@ -67,7 +71,7 @@ function passagesOf(page: Page): Draft[] {
       item = undefined;
     } else if (token.type === "html_block") {
       const [, keywords] = /<!-- search:\s(.*?)\s-->/s.exec(token.content) ?? [];
-      if (keywords) section.keywords = `${section.keywords ?? ""} ${keywords}`;
+      if (keywords) section.keywords = `${section.keywords ?? ""},${keywords}`;
     } else if (token.type === "fence") {
       append(token.content);
     } else if (token.type === "inline" && !isHidden && !(page.symbols && isOnlyLinks(token))) {

@@ -10,6 +10,7 @@ const SYNONYMS: Record<string, string[]> = {
   "k8s": ["kubernetes"],
   "ssl https mtls": ["tls"],
   "timeout deadline": ["time limit"],
+  "pitr": ["point in time"],
   "quorum": ["majority"],
   "accident accidental accidentally": ["mistake"],
   "undelete revert": ["undo"],

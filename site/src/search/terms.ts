@@ -10,7 +10,7 @@ export interface Passage {
   page: string;
   heading: string;
   text: string;
-  /** Words that find the passage although it does not show them. */
+  /** Phrases that find the passage although it does not show them, separated by commas. */
   keywords?: string;
   /** The environment variable that sets the flag which this passage defines. */
   variable?: string;
