@@ -223,7 +223,8 @@ test("a phone has a menu, and both colour schemes are accessible", () =>
   withTab(FILES, "index.html", async (page) => {
     await page.setViewportSize(PHONE);
     await page.getByRole("button", { name: "Menu" }).click();
-    await page.getByRole("navigation").getByRole("link", { name: "Snapshots" }).click();
+    await page.getByRole("navigation")
+      .getByRole("link", { name: "Snapshots", exact: true }).click();
     await page.waitForURL(/use\/snapshots\.html$/);
     assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), PHONE.width);
     await page.evaluate(axe.source);
