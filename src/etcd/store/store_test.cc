@@ -26,6 +26,7 @@ class WeakMember : public testing::SimStoreTest {
   void set_hung(bool hangs) { hosts_.machine(1).set_paused("log-0", hangs); }
   void TearDown() override {
     set_hung(false);
+    pass_s(1);  // The host keeps a read, and its memory, until the replica has caught up.
     SimStoreTest::TearDown();
   }
   static etcdserverpb::RangeRequest range_of(const std::string& key) {
