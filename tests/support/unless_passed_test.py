@@ -145,6 +145,13 @@ def test_MissingInputOrTest_IsRefused(checkout):
     assert checkout.run("--ctest", "build", "--", "--tests-regex", "renamed") == (False, "")
 
 
+def test_InputThatGitDoesNotList_IsRefused(checkout):
+    assert checkout.run("other", "--", "true") == (True, "")
+    checkout.write(".gitignore", "/build/\n/other")
+    assert checkout.run("other", "--", "true") == (False, "")
+    assert checkout.run("*.typo", "--", "true") == (False, "")
+
+
 def test_FullCache_DropsTheOldestPasses(checkout):
     passes = checkout.path.parent / "multiraft/passed"
     passes.mkdir(parents=True)
