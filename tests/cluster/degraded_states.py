@@ -326,11 +326,10 @@ def few_voters(site: Site) -> None:
 
 @state()
 def replication_unknown(site: Site) -> None:
-    # The groups on the second worker of node 2 keep their leader, which sends no reports.
+    # Node 2 cannot hand these groups over, and sends no reports while its first worker is stalled.
     site.start("-workers=2", "-gone_s=600")
     for group in range(7, 11):
-        site.create_group([1, 2], group)
-        site.lead(group, site.second)
+        site.create_group([2], group)
     site.stack.enter_context(stalled_worker(site.second))
 
 
