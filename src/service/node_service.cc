@@ -428,6 +428,7 @@ std::vector<ReadinessCheck> NodeService::readiness() {
     disk = {"disk", false,
             "stalled: a write of the log has been waiting for " +
                 std::to_string(*stalled_ns / env::kMillisecond) + " ms"};
+    if (host.disk().low()) disk.detail += "; " + host.disk().no_space_status().message();
   } else if (host.disk().low()) {
     disk.detail = host.disk().no_space_status().message();  // It still serves reads and deletions.
   }
