@@ -124,6 +124,8 @@ def find_place(mutant, text):
     span = find_once(text, mutant.original, begin, end, "'original'")
     if text[:span[0]].endswith((".", "->", "::")):
         raise ValueError("'original' begins in the middle of a name, so its switch cannot compile")
+    if re.match(r"(if|for|while|return)\b", mutant.original) and not is_statement(mutant.original):
+        raise ValueError("'original' is only the beginning of a statement; name its condition")
     return span
 
 

@@ -71,6 +71,10 @@ class Table(unittest.TestCase):
         (finding,) = self.findings("if (lock.term == b)", mutant("one", "term == b", "true"))
         self.assertIn("begins in the middle of a name", finding)
 
+    def test_reports_the_head_of_a_statement(self):
+        (finding,) = self.findings("if (a) b();", mutant("one", "if (a)", "if (true)"))
+        self.assertIn("beginning of a statement", finding)
+
     def test_reports_what_does_not_match_exactly_once(self):
         self.assertIn("0 times", self.findings("a", mutant("one", "b", "c"))[0])
         self.assertIn("2 times", self.findings("b b", mutant("one", "b", "c"))[0])
