@@ -63,13 +63,22 @@ def test_Examples_PrintWhatThePageSays(node, run_program):
         assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
 
 
-@pytest.mark.parametrize("page", ["snapshots.md", "feeds.md"])
-def test_Examples_OfOtherPages_PrintWhatTheySay(node, db, run_program, page):
+def test_Example_OfSnapshots_PrintsWhatItSays(db, run_program):
     db.delete_prefix("orders/")
-    assert node.ask("PUT", "/v1/feeds/billing", {"prefix": "orders/"}).status == 200
-    [code] = recipes.blocks_of(recipes.PAGE.with_name(page))
+    [code] = recipes.blocks_of(recipes.PAGE.with_name("snapshots.md"))
     done = run_program(code)
     assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
+
+
+def test_Example_OfFeeds_PrintsTheOutputThatFollowsIt(node, db, run_program):
+    page = recipes.PAGE.with_name("feeds.md")
+    db.delete_prefix("orders/")
+    db.put("orders/17", "open")
+    assert node.ask("PUT", "/v1/feeds/shipping", {"prefix": "orders/"}).status == 200
+    [code] = recipes.blocks_of(page)
+    output = re.findall(r"```python.*?```text output\n(.*?)```", page.read_text(), re.S)
+    done = run_program(code)
+    assert (done.returncode, [done.stdout]) == (0, output)
 
 
 def test_Example_OfTheReadme_PrintsWhatItSays(node, run_program):
