@@ -3,6 +3,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -96,11 +97,14 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   /// The registry of a node that is behind may lack members. If the reports name such a member,
   /// this starts the attempt again with it, and returns true.
   bool restarts_with_more_members(const RangeReports& reports) {
+    std::set<std::pair<NodeId, GroupId>> asked;
+    for (const auto& [node, ranges] : replicas_) {
+      for (const service::CutRequest::Range& range : ranges) asked.emplace(node, range.id);
+    }
     bool has_more = false;
     const auto add = [&](NodeId node, GroupId range) {
-      std::vector<service::CutRequest::Range>& asked = replicas_[node];
-      if (std::ranges::contains(asked, range, &service::CutRequest::Range::id)) return;
-      asked.push_back({range});
+      if (!asked.emplace(node, range).second) return;
+      replicas_[node].push_back({range});
       has_more = true;
     };
     for (const service::RangeReport& report : reports) {
