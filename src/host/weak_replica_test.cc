@@ -222,6 +222,18 @@ TEST_F(HungWorkerTest, OnAllNodes_LeavesTheOtherGroupsWorking) {
   EXPECT_TRUE(hosts_.put(1, "k", "v").is_ok());
 }
 
+TEST_F(HungWorkerTest, OnAllNodes_ALateTickCausesNoFurtherElection) {
+  for (size_t node = 0; node < SimHosts::kNodes; ++node) set_hung(node, true);
+  hosts_.pass(6 * SimHosts::kElectionNs);
+  ASSERT_TRUE(hosts_.put(1, "k", "v").is_ok());
+  const Term term = hosts_.status(1).raft.hard_state.term;
+  for (size_t node = 0; node < SimHosts::kNodes; ++node) hosts_.set_paused(node, true);
+  hosts_.pass(3 * SimHosts::kHeartbeatNs);
+  for (size_t node = 0; node < SimHosts::kNodes; ++node) hosts_.set_paused(node, false);
+  hosts_.pass(6 * SimHosts::kElectionNs);
+  EXPECT_EQ(hosts_.status(1).raft.hard_state.term, term);
+}
+
 TEST(OnlyHere, UnknownOutcomeThatQuotesSuchARefusal_IsNone) {
   const Status refusal = only_here({StatusCode::kUnavailable, "the replica has stopped"});
   EXPECT_TRUE(is_only_here(refusal));

@@ -17,9 +17,9 @@ void Worker::exchange_pulses() {
   if (!disk_.stalled()) board.worker_is_well(index_, now());
   // While this worker is late too, the cause is overload, for which other nodes grant a grace
   // period. Replicas yield only at the beginning, because a worker may hang on all nodes.
-  const int64_t missing_ns = now() - std::max(board.all_well_at(), punctual_since_);
-  is_falling_silent_ =
-      missing_ns >= options().election_ns && missing_ns < 3 * options().election_ns;
+  const env::MonotonicTime well_at = board.all_well_at();
+  is_falling_silent_ = now() - std::max(well_at, punctual_since_) >= options().election_ns &&
+                       now() - well_at < 3 * options().election_ns;
   if (index_ == 0) {
     if (const auto pulse = board.next_pulse()) transport_->send_to_all(*pulse);
   }
