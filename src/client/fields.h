@@ -32,7 +32,7 @@ inline bool changes_nothing(const Request& request) {
   // A feed is read with POST only because its position can be too long for a header.
   const bool reads_feed = request.method == "POST" && request.target.starts_with("/v1/feeds/") &&
                           request.target.ends_with("/read");
-  // A snapshot changes no key, and one that was created twice expires by itself.
+  // Requests about snapshots change no key. If a retry creates a second snapshot, that expires.
   const bool is_for_snapshot = request.target.starts_with("/v1/snapshots");
   return request.method == "GET" || request.method == "HEAD" || reads_feed || is_for_snapshot;
 }

@@ -1,4 +1,4 @@
-"""Majorities that are lost for good: docs/operate/lost-majority.md, as it is written."""
+"""Follows docs/operate/lost-majority.md after the permanent loss of a majority."""
 
 import shutil
 import subprocess

@@ -52,8 +52,6 @@ class Contender : public UnaryHandler, private WatchSink {
   /// If the key exists, for example because the client retries, it keeps its create revision and
   /// thus its place in the queue. We put it anyway to change its mod revision, so that a delayed
   /// withdraw() of the earlier call cannot delete it.
-  bool needs_local_result() const override { return true; }
-
   void claim() {
     auto txn = std::make_unique<etcdserverpb::TxnRequest>();
     etcdserverpb::PutRequest& put = *txn->add_success()->mutable_request_put();
@@ -74,6 +72,8 @@ class Contender : public UnaryHandler, private WatchSink {
       has_ended() ? withdraw() : look();
     });
   }
+
+  bool needs_local_result() const override { return true; }
 
   /// A local read is enough. This replica has applied the claim, and therefore the creation of
   /// every earlier key. A stale state can only show a predecessor that is already gone, which

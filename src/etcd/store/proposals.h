@@ -58,7 +58,8 @@ class Proposals {
     Terms terms;
     Term term;
     env::MonotonicTime deadline;
-    std::optional<ApplyResult> result{};  ///< Of the last copy; empty if its outcome is unknown.
+    /// What the host has returned for the last copy. It has no data if the outcome is unknown.
+    std::optional<ApplyResult> result{};
   };
 
   void send(uint64_t call, Pending& pending);
