@@ -26,6 +26,6 @@ target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
-  SOURCES command_line_test.cc node_metrics_test.cc output_test.cc
+  SOURCES command_line_test.cc exit_cleanup_test.cc node_metrics_test.cc output_test.cc
           option_rules_test.cc rows/transfer_test.cc
-  DEPS mr_cli mr_rest_testing)
+  DEPS mr_cli mr_env_posix mr_rest_testing)

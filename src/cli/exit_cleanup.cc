@@ -43,10 +43,16 @@ void note_ending_signal(int signal) {
 }
 
 [[noreturn]] void end_by_signal(int /*alarm*/) {
-  std::signal(ending_signal, SIG_DFL);
-  kill(getpid(), ending_signal);
+  const int signal = ending_signal;
+  std::signal(signal, SIG_DFL);
+  // A signal to the process would only become pending if all threads block it at this moment.
+  sigset_t ending;
+  sigemptyset(&ending);
+  sigaddset(&ending, signal);
+  pthread_sigmask(SIG_UNBLOCK, &ending, nullptr);
+  std::raise(signal);
   // The kernel discards that signal for process 1 of a container.
-  std::_Exit(128 + ending_signal);
+  std::_Exit(128 + signal);
 }
 
 void handle_ending_signals(void (*handler)(int)) {
