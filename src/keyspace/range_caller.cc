@@ -7,9 +7,11 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/tagged_fields.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
 #include "keyspace/range_codec.h"
+#include "service/patience.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -280,8 +282,13 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
     // An attempt that began later would have no time for its own refusal.
     call.retry.limit_to(now + patience.timeout_ms * env::kMillisecond);
   }
+  CallPayload payload = encode_request(request, tenant, call.caller.reservation);
+  if (!request.command.empty()) {
+    payload.tags = with_tagged(std::move(payload.tags), CallTag::kWriteTenant,
+                               service::host_tenant_of(account.tenant()));
+  }
   peers.ask_within(
-      patience, call.asked, encode_request(request, tenant, call.caller.reservation), timeout_ns,
+      patience, call.asked, std::move(payload), timeout_ns,
       [kind = request.kind, done = std::move(done)](Result<CallPayload> bytes) mutable {
         if (!bytes) return done(bytes.status());
         // A value waits for its client, and must not keep a whole frame alive.

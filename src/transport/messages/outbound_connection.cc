@@ -56,8 +56,9 @@ Status OutboundConnection::send(wire::Request request) {
   }
   const bool connected = state_ == State::kReady || is_renewing_;
   // The client gives up after a few seconds. A write that would wait for most of that is refused.
-  const bool late = is_write && connected &&
-                    queue_.write_wait_ns(context_->now()) > context_->options.request_wait_max_ns;
+  const bool late =
+      is_write && connected &&
+      queue_.write_wait_ns(request, context_->now()) > context_->options.request_wait_max_ns;
   if (late) {
     MR_COVERAGE("forwarded write refused: the connection is too slow");
     counters_.messages_dropped.add();

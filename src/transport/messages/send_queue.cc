@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "admission/divided_limit.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/limits.h"
@@ -25,6 +26,11 @@ SendQueue::SendQueue(std::shared_ptr<SendBudgets> budgets, Counters& counters)
 
 SendQueue::~SendQueue() {
   for (Lane* lane : {&urgent_, &bulk_}) lane->remove(lane->queued_bytes);
+}
+
+bool SendQueue::Lane::admits_with_reserve(size_t more) const {
+  const size_t common = queued_bytes - queued_bytes / admission::DividedLimit::kReserveDivisor;
+  return common + more <= bytes_max && budget.admits(common, more);
 }
 
 void SendQueue::Lane::add(size_t bytes) {
@@ -77,33 +83,37 @@ bool SendQueue::make_room(Lane& lane, size_t record_bytes) {
   return drop();
 }
 
-int64_t SendQueue::write_wait_ns(env::MonotonicTime now) const {
+bool SendQueue::is_of_modest_tenant(const wire::Request& request) const {
+  return held_.bytes_of_tenant(request) + wire::record_bytes(request) <= kBacklogBytesMin;
+}
+
+int64_t SendQueue::write_wait_ns(const wire::Request& request, env::MonotonicTime now) const {
   if (bulk_.queued_bytes <= kBacklogBytesMin) return 0;
-  const int64_t expected_ns = pace_.time_for_ns(bulk_.queued_bytes);
+  // The write of a modest tenant is in the next batch of held writes.
+  const int64_t expected_ns =
+      is_of_modest_tenant(request) ? 0 : pace_.time_for_ns(bulk_.queued_bytes);
   // If a write takes long its time counts before it is finished.
   return writing_ ? std::max(expected_ns, now - write_began_) : expected_ns;
 }
 
 bool SendQueue::add_write(wire::Request request, bool connected) {
   const size_t bytes = wire::record_bytes(request);
-  if (!bulk_.admits(bytes)) {
+  if (bulk_.admits(bytes)) {
+    if (connected && !backlog()) return add_to(bulk_, request, bytes);
+  } else if (!is_of_modest_tenant(request) || !bulk_.admits_with_reserve(bytes)) {
     MR_COVERAGE("forwarded write refused: too much waits");
     return drop();
   }
-  if (connected && !backlog()) return add_to(bulk_, request, bytes);
   bulk_.add(bytes);
-  const uint64_t id = request.id;
-  const bool is_new = held_.emplace(id, std::move(request)).second;
-  MR_ASSERT_MSG(is_new, "ids of requests do not repeat");
+  held_.add(std::move(request));
   return true;
 }
 
 bool SendQueue::take_back(uint64_t request_id) {
-  const auto found = held_.find(request_id);
-  if (found == held_.end()) return false;
+  const size_t bytes = held_.remove(request_id);
+  if (bytes == 0) return false;
   MR_COVERAGE("forwarded write taken back before it was sent");
-  bulk_.remove(wire::record_bytes(found->second));
-  held_.erase(found);
+  bulk_.remove(bytes);
   counters_.messages_dropped.add();
   return true;
 }
@@ -132,16 +142,11 @@ bool SendQueue::take_next() {
   return take_held();
 }
 
-/// Makes a batch of the held requests, oldest first.
 bool SendQueue::take_held() {
   held_go_next_ = false;
   if (held_.empty()) return false;
   writing_ = new_batch();
-  while (!held_.empty() && writing_->frame_bytes() < limits::kFrameBatchBytesTarget &&
-         writing_->fits(wire::record_bytes(held_.begin()->second))) {
-    writing_->add(held_.begin()->second);
-    held_.erase(held_.begin());
-  }
+  held_.move_to(*writing_);
   writing_lane_ = &bulk_;
   return true;
 }
@@ -179,7 +184,7 @@ void SendQueue::clear() {
     lane->remove(lane->queued_bytes);
   }
   counters_.messages_dropped.add(lost);
-  held_.clear();
+  held_ = {};
   held_go_next_ = false;
   writing_.reset();
   pace_.reset();

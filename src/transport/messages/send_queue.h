@@ -4,12 +4,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 
 #include "base/drain_pace.h"
 #include "env/clock.h"
 #include "transport/context.h"
+#include "transport/messages/held_writes.h"
 #include "transport/messages/send_budget.h"
 #include "wire/batch.h"
 
@@ -68,7 +68,7 @@ class SendQueue {
   }
   /// A write for the leader, which must fit into a frame. If others are waiting it becomes part of
   /// a batch only when that is sent, and take_back() can remove it until then. Returns false like
-  /// add().
+  /// add(), but a full queue has a reserve for tenants that have little waiting.
   bool add_write(wire::Request request, bool connected);
   static bool fits_frame(const wire::Request& request) {
     return wire::kFrameHeaderBytes + wire::record_bytes(request) +
@@ -76,8 +76,8 @@ class SendQueue {
            limits::kFrameBytesMax;
   }
   bool take_back(uint64_t request_id);
-  /// Estimated time that a new write would wait, from the speed of the connection.
-  int64_t write_wait_ns(env::MonotonicTime now) const;
+  /// Estimated time that this write would wait, from the speed of the connection.
+  int64_t write_wait_ns(const wire::Request& request, env::MonotonicTime now) const;
   /// The current batches may be sent, although they are not full.
   void flush();
 
@@ -116,6 +116,7 @@ class SendQueue {
     bool admits(size_t more) const {
       return queued_bytes + more <= bytes_max && budget.admits(queued_bytes, more);
     }
+    bool admits_with_reserve(size_t more) const;
     void add(size_t bytes);
     void remove(size_t bytes);
   };
@@ -132,6 +133,7 @@ class SendQueue {
   Batch new_batch();
   bool drop();
   bool backlog() const;
+  bool is_of_modest_tenant(const wire::Request& request) const;
   bool take_next();
   bool take_held();
 
@@ -139,8 +141,8 @@ class SendQueue {
   Counters& counters_;
   Lane bulk_;
   Lane urgent_;
-  std::map<uint64_t, wire::Request> held_;  ///< By id. Their size is counted in `bulk_`.
-  bool held_go_next_ = false;               ///< They alternate with batches of `bulk_`.
+  HeldWrites held_;            ///< Their size is counted in `bulk_`.
+  bool held_go_next_ = false;  ///< They alternate with batches of `bulk_`.
   Batch writing_;
   Lane* writing_lane_ = nullptr;
   env::MonotonicTime write_began_;
