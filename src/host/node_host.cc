@@ -11,6 +11,7 @@
 #include <functional>
 
 #include "base/coverage.h"
+#include "host/default_tenant.h"
 #include "host/request_gate.h"
 #include "host/worker/worker.h"
 #include "nodes/node_table.h"
@@ -393,7 +394,7 @@ void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedB
     return pass_write(patience, group, std::move(command), reply_on, std::move(done));
   }
   const size_t bytes = command.size();
-  gate_->wait(group, bytes, gate_deadline(patience),
+  gate_->wait(group, with_default_tenant(patience, group).tenant, bytes, gate_deadline(patience),
               [this, patience, group, command = std::move(command), &reply_on,
                done = std::move(done)](const Status& admitted) mutable {
                 if (admitted) {
@@ -422,7 +423,7 @@ void NodeHostImpl::read_within(const Patience& patience, GroupId group, ReadMode
                                Callback<void(ReadPermit)> done) {
   if (gate_->passes(group)) return pass_read(patience, group, mode, std::move(done));
   gate_->wait(
-      group, 0, gate_deadline(patience),
+      group, with_default_tenant(patience, group).tenant, 0, gate_deadline(patience),
       [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
         if (admitted) return pass_read(patience, group, mode, std::move(done));
         ReadPermit permit;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "admission/divided_limit.h"
 #include "base/limits.h"
 #include "base/sorted_ids.h"
 #include "host/patience.h"
@@ -9,8 +10,9 @@
 namespace multiraft::host {
 namespace {
 
-constexpr size_t kGateRequestsMax = 16'384;
-constexpr size_t kGateBytesMax = 16 * limits::kMiB;
+constexpr auto kGateBytes = admission::DividedLimit::with_reserve_above(16 * limits::kMiB);
+/// What a request takes besides its command. This also limits the number of requests.
+constexpr size_t kGateRequestBytes = limits::kKiB;
 
 Status gate_is_closed() {
   return {StatusCode::kUnavailable,
@@ -38,20 +40,29 @@ bool RequestGate::is_open_for(GroupId group) {
   return clock_.now() < until_ && !std::ranges::binary_search(barred_, group);
 }
 
-void RequestGate::wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter) {
+bool RequestGate::take_room(uint64_t tenant, size_t bytes) {
+  const auto found = bytes_by_tenant_.find(tenant);
+  const size_t own = bytes + (found == bytes_by_tenant_.end() ? 0 : found->second);
+  if (!waiting_.empty() && !kGateBytes.admits(waiting_bytes_ + bytes, own)) return false;
+  waiting_bytes_ += bytes;
+  bytes_by_tenant_[tenant] = own;
+  return true;
+}
+
+void RequestGate::wait(GroupId group, uint64_t tenant, size_t bytes, env::MonotonicTime until,
+                       Waiter waiter) {
   Status verdict = gate_is_closed();
   {
     const MutexLock lock(mutex_);
     if (clock_.now() < until_) {
       verdict = verdict_at_gate(barred_, group);
-    } else if (!stopped_ && waiting_.size() < kGateRequestsMax && waiting_bytes_ < kGateBytesMax) {
+    } else if (!stopped_ && take_room(tenant, kGateRequestBytes + bytes)) {
       if (until < clock_.now() + patience_ns_) {
         timers_.post([this, until, number = first_number_ + waiting_.size()] {
           timers_.run_at(until, [this, number] { refuse_early(number); });
         });
       }
       waiting_.push_back({group, std::move(waiter)});
-      waiting_bytes_ += bytes;
       if (std::exchange(has_timer_, true)) return;
       timers_.post(
           [this] { timers_.run_at(clock_.now() + patience_ns_, [this] { refuse_waiting(); }); });
@@ -89,6 +100,7 @@ void RequestGate::stop() {
 
 std::vector<RequestGate::Waiting> RequestGate::take_waiting() {
   waiting_bytes_ = 0;
+  bytes_by_tenant_.clear();
   first_number_ += waiting_.size();
   std::erase_if(waiting_, [](const Waiting& each) { return !each.waiter; });
   return std::exchange(waiting_, {});

@@ -2,6 +2,8 @@
 // Keeps reads and writes away from replicas that may have been given up while this node was away
 // (docs/adr/0037-one-recovery.md). Thread-safe.
 
+#include <absl/container/flat_hash_map.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -30,7 +32,8 @@ class RequestGate {
   bool is_open_for(GroupId group);
   /// Calls `waiter` once, now or later and on any thread: ok if the request may go on, else
   /// kUnavailable. `bytes`: the memory that it keeps meanwhile. It waits no longer than `until`.
-  void wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter);
+  /// The room for waiting requests is divided among tenants; see Patience::tenant.
+  void wait(GroupId group, uint64_t tenant, size_t bytes, env::MonotonicTime until, Waiter waiter);
 
   /// Lets requests pass until that time, except those for the `barred` groups (ascending), which
   /// are refused. A time in the past closes the gate.
@@ -43,6 +46,7 @@ class RequestGate {
     GroupId group;
     Waiter waiter;  ///< Null: it was refused early.
   };
+  bool take_room(uint64_t tenant, size_t bytes) MR_REQUIRES(mutex_);
   std::vector<Waiting> take_waiting() MR_REQUIRES(mutex_);
   void refuse_waiting();
   /// `number` counts all requests that have ever waited.
@@ -59,6 +63,7 @@ class RequestGate {
   std::vector<Waiting> waiting_ MR_GUARDED_BY(mutex_);
   uint64_t first_number_ MR_GUARDED_BY(mutex_) = 0;  ///< That of the first in `waiting_`.
   size_t waiting_bytes_ MR_GUARDED_BY(mutex_) = 0;
+  absl::flat_hash_map<uint64_t, size_t> bytes_by_tenant_ MR_GUARDED_BY(mutex_);
   bool has_timer_ MR_GUARDED_BY(mutex_) = false;
   bool stopped_ MR_GUARDED_BY(mutex_) = false;
 };

@@ -84,5 +84,19 @@ TEST_F(HostTenantsTest, WorkerThatTwoStoresHaveFilled_AcceptsTheWriteOfAThird) {
   EXPECT_EQ(ended_[0], (Outcomes{{StatusCode::kOk, 1}}));
 }
 
+TEST_F(HostTenantsTest, ClosedGateThatOneTenantHasFilled_LetsAnotherWait) {
+  hosts_.pass(SimHosts::kElectionNs);
+  hosts_.host(0).serve_until({}, {});
+  while (ended_[kGreedy].empty()) {
+    for (int i = 0; i < 1000; ++i) write(0, kGreedy, kSmallBytes, GroupId(8));
+    hosts_.pass(1);
+  }
+  write(0, kQuiet, kSmallBytes);
+  hosts_.pass(kMomentNs);
+  hosts_.host(0).serve_until(Patience::kNever, {GroupId(8)});
+  hosts_.pass(SimHosts::kElectionNs);
+  EXPECT_EQ(ended_[kQuiet], (Outcomes{{StatusCode::kOk, 1}}));
+}
+
 }  // namespace
 }  // namespace multiraft::host::testing

@@ -103,12 +103,11 @@ class Admission {
   /// Limits the unacknowledged appends of all groups of the worker together.
   raft::SharedWindow& window() { return window_; }
   const Load& load() const { return *all_; }
+  Load load_of(uint64_t tenant) const;
   /// Any thread.
   uint64_t write_bytes() const { return all_->published_write_bytes.value(); }
 
  private:
-  Load load_of(uint64_t tenant) const;
-
   const AdmissionLimits limits_;
   std::shared_ptr<WorkerLoad> all_;
   raft::SharedWindow window_;

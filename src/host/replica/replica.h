@@ -221,7 +221,7 @@ class Replica {
   /// True if it ignores all messages and sends none.
   bool silent() const { return stopped() && !stop_.handing_over; }
   bool refuse_if_stopped(PendingWrite& write);
-  Status admit_backlog();
+  Status admit_backlog(const PendingWrite& write);
   bool is_vital(const PendingWrite& write) const;
   /// Fails all requests except writes that are applied but not committed to the engine.
   void fail_waiting(const Status& not_applied);

@@ -23,8 +23,9 @@ class GroupAdmissionTest : public ReplicaTest {
     step(raft::MessageType::kVoteResp, 2, [](raft::Message&) {});
     ASSERT_EQ(group_->core().role(), raft::Role::kLeader);
   }
-  void put(size_t bytes) {
+  void put(size_t bytes, uint64_t tenant = 0) {
     PendingWrite write;
+    write.patience.tenant = tenant;
     write.command = SharedBytes::copy_of(std::string(bytes, 'w'));
     write.checksum = raft::payload_checksum(raft::group_checksum_seed(kGroup), write.command);
     write.deadline = services_->now() + 5 * env::kSecond;
@@ -144,6 +145,29 @@ TEST_F(GroupAdmissionTest, WritesThatWouldWaitForSeconds_AreRefusedAtOnce) {
   EXPECT_EQ(answers_.size(), 6u);
   put(256 * limits::kKiB);
   EXPECT_EQ(answers_.size(), 6u);
+}
+
+TEST_F(GroupAdmissionTest, Backlog_RefusesAQuietTenant_OnlyIfItsWriteWouldTimeOut) {
+  options_.compaction.bytes = SIZE_MAX;
+  lead({});
+  acknowledge(2, last());
+  run();
+  put(256 * limits::kKiB);  // As above, this takes a second.
+  run();
+  env_.advance(env::kSecond);
+  acknowledge(2, last());
+  run();
+  const uint64_t greedy = 1;
+  for (int i = 0; i < 4; ++i) put(256 * limits::kKiB, greedy);
+  put(10, greedy);
+  ASSERT_EQ(answers_.size(), 2u);
+  uint64_t quiet = greedy;
+  put(10, ++quiet);
+  EXPECT_EQ(answers_.size(), 2u);
+  while (answers_.size() == 2 && quiet < 100) put(16 * limits::kKiB, ++quiet);
+  EXPECT_EQ(answers_.back().code(), StatusCode::kOverloaded);
+  EXPECT_NEAR(static_cast<double>(services_->admission().load().write_bytes),
+              5 * 256 * limits::kKiB, 16 * limits::kKiB);
 }
 
 TEST_F(GroupAdmissionTest, Read_OfAReplicaWithoutItsState_IsForOthersToServe) {

@@ -6,16 +6,23 @@
 #include <utility>
 #include <vector>
 
+#include "admission/divided_limit.h"
 #include "base/coverage.h"
 #include "host/replica/replica.h"
 #include "host/write_gate.h"
 #include "raft/entry_checksum.h"
 
 namespace multiraft::host {
+namespace {
+
+constexpr size_t kModestBacklogBytesMax =
+    WritePace::kBacklogBytesMin / admission::DividedLimit::kModestDivisor;
+
+}  // namespace
 
 void Replica::write(PendingWrite write) {
   if (refuse_if_stopped(write)) return;
-  if (const Status admitted = admit_backlog(); !admitted && !is_vital(write)) {
+  if (const Status admitted = admit_backlog(write); !admitted && !is_vital(write)) {
     return write.done(WriteResult::failure(admitted));
   }
   auto ticket =
@@ -28,12 +35,19 @@ void Replica::write(PendingWrite write) {
 }
 
 /// A client gives up after the request timeout. A write that would wait for half of it is refused
-/// at once, so that those accepted before it are finished in time.
-Status Replica::admit_backlog() {
+/// at once, so that those accepted before it are finished in time. The other half is a reserve for
+/// tenants that have little waiting.
+Status Replica::admit_backlog(const PendingWrite& write) {
   const Load& load = account_->load();
   if (load.writes == 0) write_pace_.begin(services_.now());
+  const int64_t timeout_ns = services_.options().request_timeout_ns;
   if (load.writes == 0 || core_->role() != raft::Role::kLeader ||
-      !write_pace_.is_behind(load.write_bytes, services_.options().request_timeout_ns / 2)) {
+      !write_pace_.is_behind(load.write_bytes, timeout_ns / 2)) {
+    return Status::ok();
+  }
+  const size_t of_tenant = services_.admission().load_of(write.patience.tenant).write_bytes;
+  if (of_tenant + write.command.size() <= kModestBacklogBytesMax &&
+      !write_pace_.is_behind(load.write_bytes, timeout_ns)) {
     return Status::ok();
   }
   MR_COVERAGE("write refused: those before it take too long");

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/range_groups.h"
+#include "host/default_tenant.h"
 #include "host/worker/worker.h"
 #include "raft/entry_checksum.h"
 
@@ -15,13 +15,6 @@ constexpr int64_t kCompactAgainNs = 20 * env::kMillisecond;
 constexpr int64_t kPersistAgainNs = 2 * env::kMillisecond;
 
 Status no_replica(StatusCode code) { return {code, "this node has no replica of the group"}; }
-
-/// A store is a tenant and has one group, so its requests need not name a tenant. Ranges are left
-/// out, because work that is spread over many of them would look modest in each.
-Patience with_default_tenant(Patience patience, GroupId group) {
-  if (patience.tenant == 0 && !is_range_group(group)) patience.tenant = group.value;
-  return patience;
-}
 
 }  // namespace
 
