@@ -90,6 +90,14 @@ func OpAdd(key string, by int64, options ...WriteOption) Op {
 	return Op{kind: opAdd, key: key, by: by, writeOptions: o, err: err}
 }
 
+// WithoutSum returns an add whose result has the Sum 0, and which does not wait for other such adds.
+func (op Op) WithoutSum() Op {
+	if op.omitsSum = true; op.kind != opAdd {
+		op.err = invalid("WithoutSum needs an operation that was made with OpAdd")
+	}
+	return op
+}
+
 func encodeOps(ops []Op) ([]operation, error) {
 	encoded := make([]operation, len(ops))
 	for i, op := range ops {
@@ -122,7 +130,7 @@ type OpResult struct {
 	Item    *Item // Of a get. It is nil if the key does not exist.
 	ETag    ETag  // Of a put.
 	Deleted bool  // Of a delete: whether the key existed.
-	Sum     int64 // Of an add.
+	Sum     int64 // Of an add. It is 0 after [Op.WithoutSum].
 }
 
 // TxnRequest is a transaction that is sent in one request.

@@ -21,6 +21,21 @@ def commits(cluster):
     return [json.loads(body) for body in dict.fromkeys(bodies)]
 
 
+@pytest.mark.smoke
+@pytest.mark.parametrize("group", [None, 7], ids=["sharded", "group"])
+def test_Add_InABatchOrATxn_CanOmitItsSum(db, cluster, prefix, group):
+    db, key = db.group(group) if group else db, prefix + b"counter"
+    blind, nothing = step("add", key, by="5", sum=False), "0" if db.language == "go" else None
+    assert db.batch(steps=[blind, step("add", key, by="1", sum=True)]) == [nothing, "6"]
+    assert db.txn(then=[blind]) == {"succeeded": True, "results": [nothing]}
+    failed = db.txn(compare=[{"key": key, "exists": False}], otherwise=[blind])
+    assert failed == {"succeeded": False, "results": [nothing]}
+    assert db.get(key)["value"] == b"16"
+    sent = [op["add"].get("sum") for body in commits(cluster)
+            for op in body.get("then", []) + body.get("else", [])]
+    assert sent == [False, None, False, False]
+
+
 # -- Scans.
 
 

@@ -22,17 +22,20 @@ export type Compare =
   | { key: Bytes; etag: string }
   | (SpanOptions & { count: number });
 
+/** An add with `sum: false` returns null, and does not wait for other such adds. */
 export type Op =
   | { get: { key: Bytes } }
   | { put: { key: Bytes; value: Bytes } & TtlOptions }
   | { delete: { key: Bytes } }
-  | { add: { key: Bytes; by?: number | bigint; ttl?: number } };
+  | { add: { key: Bytes; by?: number | bigint; ttl?: number; sum?: boolean } };
 
 /** What the client's method with the name of the operation returns. */
 export type OpResult<T extends Op = Op> =
   T extends { get: object } ? Item | null
     : T extends { put: object } ? string
-      : T extends { delete: object } ? boolean : bigint;
+      : T extends { delete: object } ? boolean
+        : T extends { add: { sum: false } } ? null
+          : T extends { add: { key: Bytes; sum?: true } } ? bigint : bigint | null;
 
 export interface TxnRequest {
   compare?: readonly Compare[];
@@ -117,10 +120,11 @@ export function toOperation(op: Op): Operation {
     return { put: { key_base64, value_base64, ttl, keep_ttl: keepTtl ? true : undefined } };
   }
   if ("add" in op) {
-    checkOptions(op.add, "key", "by", "ttl");
-    const { key, by = 1, ttl } = op.add;
+    checkOptions(op.add, "key", "by", "ttl", "sum");
+    const { key, by = 1, ttl, sum = true } = op.add;
     checkTtl(ttl);
-    return { add: { key_base64: encodeKey(key), by: String(toInt64("the amount", by)), ttl } };
+    const [key_base64, amount] = [encodeKey(key), String(toInt64("the amount", by))];
+    return { add: { key_base64, by: amount, ttl, sum: sum ? undefined : false } };
   }
   const [kind, fields] = "get" in op ? ["get", op.get] : ["delete", op.delete];
   checkOptions(fields, "key");

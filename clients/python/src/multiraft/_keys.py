@@ -5,7 +5,7 @@ import json
 import math
 import os
 import time
-from collections.abc import Awaitable, Callable, Container, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from datetime import datetime
 from typing import Any
 
@@ -200,10 +200,9 @@ class Keys:
         then: Iterable[Op],
         otherwise: Iterable[Op] = (),
         deadline: float | None = None,
-        blind_adds: Container[bytes] = (),
     ) -> TxnResult:
         """`call` names the application's call, whose result a retry has to return."""
-        body = transaction_body(compare, then, otherwise, blind_adds)
+        body = transaction_body(compare, then, otherwise)
         if not any(body.values()):
             return TxnResult(True, [])
         encoded = json.dumps(body).encode()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
@@ -67,6 +67,7 @@ class Op:
     by: int = 0
     ttl: int | None = None
     keep_ttl: bool = False
+    sum: bool = True
 
     @staticmethod
     def get(key: Data) -> Op:
@@ -82,9 +83,11 @@ class Op:
         return Op("delete", checked_key(key))
 
     @staticmethod
-    def add(key: Data, by: int = 1, *, ttl: int | None = None) -> Op:
+    def add(key: Data, by: int = 1, *, ttl: int | None = None, sum: bool = True) -> Op:
+        """With `sum=False`, its result is None, and it does not wait for other such adds."""
         by = checked_int("the number to add", by, COUNTER_MIN, COUNTER_MAX)
-        return Op("add", checked_key(key), by=by, ttl=None if ttl is None else checked_ttl(ttl))
+        seconds = None if ttl is None else checked_ttl(ttl)
+        return Op("add", checked_key(key), by=by, ttl=seconds, sum=sum)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,16 +121,12 @@ def too_many_items() -> InvalidRequest:
 
 
 def transaction_body(
-    compare: Iterable[Compare],
-    then: Iterable[Op],
-    otherwise: Iterable[Op],
-    blind_adds: Container[bytes] = (),
+    compare: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op]
 ) -> Json:
-    """The adds of `then` to the keys in `blind_adds` return no sum, so that they commute."""
     operations = checked_list("the operations", then, Op)
     body = {
         "compare": [each._fields for each in checked_list("compare", compare, Compare)],
-        "then": [_operation(each, each.key in blind_adds) for each in operations],
+        "then": [_operation(each) for each in operations],
         "else": [_operation(each) for each in checked_list("otherwise", otherwise, Op)],
     }
     if sum(map(len, body.values())) > ITEMS_MAX:
@@ -139,11 +138,11 @@ def has_writes(body: Json) -> bool:
     return any("get" not in each for branch in ("then", "else") for each in body.get(branch, ()))
 
 
-def _operation(op: Op, is_blind_add: bool = False) -> Json:
+def _operation(op: Op) -> Json:
     fields = key_fields(op.key, op.value, op.ttl)
     if op.kind == "add":
         fields["by"] = str(op.by)
-    if is_blind_add:
+    if not op.sum:
         fields["sum"] = False
     if op.keep_ttl:
         fields["keep_ttl"] = True

@@ -145,10 +145,9 @@ class Run:
             return False
         # A renewal changes the etag of a lock, but not its value.
         compare += [Compare.value(lease.key, lease.value) for lease in self._leases]
-        blind_adds = self._blind_adds(operations)
         operations = [each for write in operations for each in self._to_send(write)]
         keys = self.keys.with_hook(self._timed_hook) if self.keys.hook else self.keys
-        if await keys.txn("transact", compare, operations, (), self.deadline, blind_adds):
+        if await keys.txn("transact", compare, operations, (), self.deadline):
             return True
         holders = await self.keys.get_many([each.key for each in self._leases], self.deadline)
         for lease, holder in zip(self._leases, holders):
@@ -157,7 +156,10 @@ class Run:
         return False
 
     def _to_send(self, write: Op) -> list[Op]:
-        """A node lets keep_ttl without ttl create only a key that is compared or written before."""
+        # An add to a key that was not read needs no sum. Only the sharded keyspace gains by that.
+        if write.kind == "add" and write.key not in self.reads.etags and self.keys.group is None:
+            return [replace(write, sum=False)]
+        # A node lets keep_ttl without ttl create only a key that is compared or written before.
         if not write.keep_ttl or write.ttl or write.key in self.reads.etags:
             return [write]
         if any(scan.span.start <= write.key < scan.span.end for scan in self.reads.scans):
@@ -169,12 +171,6 @@ class Run:
             return self.refreshed.is_consistent and not self._requests
         # A page of a scan does not count, because it may have skipped empty ranges earlier.
         return self._requests == 1 and not self.reads.scans
-
-    def _blind_adds(self, operations: list[Op]) -> set[bytes]:
-        """The keys whose adds need no sum. Only the sharded keyspace gains by leaving it out."""
-        if self.keys.group is not None:
-            return set()
-        return {op.key for op in operations if op.kind == "add" and op.key not in self.reads.etags}
 
     async def _timed_hook(self, text: str) -> None:
         assert self.keys.hook

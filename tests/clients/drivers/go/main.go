@@ -23,7 +23,7 @@ type request struct {
 	Op, Client, Name, Token, CA, Cert, Cluster string
 	Snapshot, Feed, Position                   string
 	Checkpoint                                 *float64
-	Discovery                                  *bool
+	Discovery, Sum                             *bool
 	Compact, Exclusive, Peek                   bool
 	TakeOver                                   bool   `json:"take_over"`
 	TokenFile                                  string `json:"token_file"`

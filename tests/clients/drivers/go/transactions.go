@@ -54,7 +54,11 @@ func operations(steps []request) (ops []multiraft.Op) {
 		case "delete":
 			ops = append(ops, multiraft.OpDelete(key))
 		case "add":
-			ops = append(ops, multiraft.OpAdd(key, step.By, step.writeOptions()...))
+			add := multiraft.OpAdd(key, step.By, step.writeOptions()...)
+			if step.Sum != nil && !*step.Sum {
+				add = add.WithoutSum()
+			}
+			ops = append(ops, add)
 		}
 	}
 	return ops

@@ -54,9 +54,9 @@ async function scan(source, { prefix, start, end, limit, reverse, keys_only, tak
   return items;
 }
 
-function toOp({ op, key, value, ttl, keep_ttl, by }) {
+function toOp({ op, key, value, ttl, keep_ttl, by, sum }) {
   if (op === "put") return { put: { key, value, ttl, keepTtl: keep_ttl } };
-  return { [op]: op === "add" ? { key, by: BigInt(by), ttl } : { key } };
+  return { [op]: op === "add" ? { key, by: BigInt(by), ttl, sum } : { key } };
 }
 
 async function takeStep(db, txn, step, { runs, reads }) {
