@@ -16,6 +16,7 @@ const (
 
 	// The flag -read of a node may choose a weaker default, which this parameter overrides.
 	linearizable = "&consistency=linearizable"
+	local        = "&consistency=local"
 )
 
 // Keyspace is the sharded keyspace or an explicit group. A key is a string of 1 to 4,096 arbitrary

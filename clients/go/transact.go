@@ -26,6 +26,9 @@ type Txn struct {
 	err       error // The first failure of a method, which prevents the commit.
 	refusal   error // A failure that ends the transaction without a check of its reads.
 
+	consistency string // The query parameter of its reads.
+	needsRerun  bool   // Its reads were local, and its commit was refused without a comparison.
+
 	refreshed        refreshed
 	hasUsedRefreshed bool
 	waits            []readWait    // One for each read that has gone to the cluster.
@@ -42,6 +45,11 @@ type Txn struct {
 // If fn returns an error or panics, nothing is written. The error or panic reaches the caller only
 // after the reads of fn have been confirmed as one consistent state.
 func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error {
+	return k.transact(ctx, fn, linearizable)
+}
+
+// transact uses the consistency only for the first run.
+func (k *Keyspace) transact(ctx context.Context, fn func(txn *Txn) error, consistency string) error {
 	ctx, cancel := context.WithTimeout(ctx, k.caller.timeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -55,12 +63,16 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 			c = contention{keyspace: k.pinned(), beganAt: startedAt}
 		}
 		txn := &Txn{ctx: ctx, keyspace: c.keyspace.reserved(c.reservationID), refreshed: c.refreshed,
-			reads: newReadSet(), positions: map[string]int{}}
+			reads: newReadSet(), positions: map[string]int{}, consistency: consistency}
+		consistency = linearizable
 		if conflicts > 0 {
 			txn.lastCommitAt = endsAt - margin
 		}
 		began := clock()
 		hasConflict, err := txn.run(fn)
+		if txn.needsRerun {
+			continue // A stale read may be the cause of the error.
+		}
 		// If conflicts have used up most of the time, they are the reason why the last run lacks it.
 		isCutOff := errors.Is(err, ErrUnavailable) && errors.Is(err, context.DeadlineExceeded) && endsAt-began < timeout/2
 		if !hasConflict && !isCutOff {
@@ -115,6 +127,7 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 		if !hasConflict {
 			hasConflict, failure = t.commit()
 		}
+		t.needsRerun = t.consistency == local && isRefusal(failure)
 		if hasConflict || failure != nil {
 			_ = recover()
 			err = failure
@@ -123,6 +136,12 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 	err = fn(t)
 	hasReturned = true
 	return false, err
+}
+
+// isRefusal is true for the errors that can end a run before a node has compared its reads. They
+// leave no write behind.
+func isRefusal(err error) bool {
+	return errors.Is(err, ErrForbidden) || errors.Is(err, ErrInvalidRequest) || errors.Is(err, ErrLockLost)
 }
 
 func (t *Txn) commit() (hasConflict bool, err error) {
@@ -156,6 +175,9 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 }
 
 func (t *Txn) hasReadOneState() bool {
+	if t.consistency == local {
+		return false // Even a single read may be stale.
+	}
 	if t.hasUsedRefreshed {
 		return t.refreshed.isConsistent && len(t.waits) == 0
 	}
@@ -242,7 +264,7 @@ func lockLost() error {
 func (t *Txn) Get(key string) (*Item, error) {
 	if unread := t.unread(key); len(unread) > 0 {
 		defer t.noteWait(clock(), readWait{keys: unread})
-		if item, err := t.keyspace.get(t.ctx, key, linearizable); t.fail(err) == nil {
+		if item, err := t.keyspace.get(t.ctx, key, t.consistency); t.fail(err) == nil {
 			t.reads.note(key, item, true)
 		}
 	}

@@ -40,7 +40,7 @@ func (t *Txn) Scan(options ScanOptions) *Scanner {
 	sort.Slice(s.own, func(i, j int) bool { return s.isBefore(s.own[i].key, s.own[j].key) })
 	s.known, s.stored.bounds = t.refreshed.scan(s.bounds, options)
 	t.hasUsedRefreshed = t.hasUsedRefreshed || s.stored.bounds != s.bounds
-	s.stored.options.Limit, s.stored.query = limit-len(s.known), linearizable
+	s.stored.options.Limit, s.stored.query = limit-len(s.known), t.consistency
 	s.stored.isLastPage = s.stored.bounds.isEmpty() || limit <= len(s.known)
 	t.reads.scans = append(t.reads.scans, &s.passed)
 	return &Scanner{merged: s}

@@ -9,6 +9,11 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+export interface ReadOptions extends CallOptions {
+  /** Reads the nearest replica, whose data may be stale. */
+  local?: boolean;
+}
+
 /** Returns a copy, because a retry must send the same bytes even if the caller reuses its array. */
 function toBuffer(name: string, bytes: Bytes, min: number, max: number): Buffer {
   if (typeof bytes === "string" ? !bytes.isWellFormed() : !(bytes instanceof Uint8Array)) {

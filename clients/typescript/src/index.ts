@@ -1,4 +1,4 @@
-export type { Bytes, CallOptions } from "./arguments";
+export type { Bytes, CallOptions, ReadOptions } from "./arguments";
 export type { SpanOptions } from "./bounds";
 export { Client } from "./client";
 export {

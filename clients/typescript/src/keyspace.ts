@@ -1,5 +1,6 @@
 import {
-  type Bytes, type CallOptions, checkEtag, checkOptions, checkTtl, toBound, toKey, toList, toValue,
+  type Bytes, type CallOptions, checkEtag, checkOptions, checkTtl, type ReadOptions, toBound,
+  toKey, toList, toValue,
 } from "./arguments";
 import { isEmpty, nameOf, type SpanOptions, toBounds } from "./bounds";
 import { ConditionFailed, invalid, OutcomeUnknown } from "./errors";
@@ -13,7 +14,7 @@ import {
 } from "./operations";
 import type { Reply } from "./request";
 import { bodyOf, deletesMany, parseRetry } from "./retry_text";
-import { etagOf, type RetryHook, Routes } from "./routes";
+import { etagOf, LOCAL, type RetryHook, Routes } from "./routes";
 import { checkScan, countKeys, Pages, type ScanOptions, spanOf } from "./scan";
 import {
   type OpenedSnapshot, type OpenSnapshotOptions, Snapshot, type SnapshotOptions,
@@ -48,15 +49,18 @@ export class Keyspace {
   }
 
   /** Returns the item with this key, or null if there is none. */
-  async get(key: Bytes, options: CallOptions = {}): Promise<Item | null> {
-    checkOptions(options, "signal");
-    return await this.#routes.get(toKey(key), "", options);
+  async get(key: Bytes, options: ReadOptions = {}): Promise<Item | null> {
+    checkOptions(options, "local", "signal");
+    return await this.#routes.get(toKey(key), options.local ? LOCAL : "", options);
   }
 
-  /** Reads up to 1,024 keys from one consistent state, and returns them in the same order. */
-  async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Item | null)[]> {
+  /**
+   * Reads up to 1,024 keys from one consistent state, and returns them in the same order. It is
+   * linearizable even with `local`, because nodes have no local read of several keys.
+   */
+  async getMany(keys: readonly Bytes[], options: ReadOptions = {}): Promise<(Item | null)[]> {
     const names = toList("keys", keys).map((key) => nameOf(toKey(key)));
-    checkOptions(options, "signal");
+    checkOptions(options, "local", "signal");
     const found = await this.#routes.getMany(names, options);
     return names.map((name) => found.get(name) ?? null);
   }
@@ -192,11 +196,12 @@ export class Keyspace {
    * different pages may show different states. The client's timeout applies to each page.
    * Inside `transact`, use the scan of the transaction, because this one is not protected.
    */
-  async *scan(options: ScanOptions = {}): AsyncGenerator<Item, void, undefined> {
-    checkScan(options);
+  async *scan(options: ScanOptions & ReadOptions = {}): AsyncGenerator<Item, void, undefined> {
+    checkScan(options, "local");
     const bounds = toBounds(options);
     if (isEmpty(bounds)) return;
-    const pages = new Pages(this.#routes, spanOf(bounds), options, { signal: options.signal });
+    const { signal, local } = options;
+    const pages = new Pages(this.#routes, spanOf(bounds), options, { signal }, local ? LOCAL : "");
     while (pages.hasMore) yield* await pages.next();
   }
 
@@ -236,8 +241,11 @@ export class Keyspace {
    *
    * If `body` throws, nothing is written. The error reaches the caller only after the reads have
    * been confirmed as one consistent state.
+   *
+   * With `local`, the first run reads the nearest replicas. The transaction stays strictly
+   * serializable, because a stale read is a conflict.
    */
-  transact<T>(body: (txn: Transaction) => T | Promise<T>, options: CallOptions = {}): Promise<T> {
+  transact<T>(body: (txn: Transaction) => T | Promise<T>, options: ReadOptions = {}): Promise<T> {
     return Transaction.run(this.#routes, body, options);
   }
 

@@ -13,6 +13,7 @@ import { performance, wallClock } from "./timers";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
 export const LINEARIZABLE = "&consistency=linearizable";
+export const LOCAL = "&consistency=local";
 
 /** After these, a further retry by the same client would end in the same way. */
 const HOPELESS = ["idempotency_key_expired", "response_expired", "other_cluster"];

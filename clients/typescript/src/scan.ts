@@ -33,8 +33,9 @@ export interface ScanOptions extends SpanOptions, CallOptions {
   keysOnly?: boolean;
 }
 
-export function checkScan(options: ScanOptions) {
-  checkOptions(options, "prefix", "start", "end", "limit", "reverse", "keysOnly", "signal");
+export function checkScan<T extends ScanOptions>(options: T, ...further: (keyof T & string)[]) {
+  const names = ["prefix", "start", "end", "limit", "reverse", "keysOnly", "signal"] as const;
+  checkOptions(options, ...names, ...further);
   checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
 }
 

@@ -1,10 +1,12 @@
 import { isGeneratorObject } from "node:util/types";
 import {
-  type Bytes, type CallOptions, checkInteger, checkOptions, toKey, toList, typeName,
+  type Bytes, checkInteger, checkOptions, type ReadOptions, toKey, toList, typeName,
 } from "./arguments";
 import { type Bounds, contains, isEmpty, keyOf, type Name, nameOf, toBounds } from "./bounds";
 import { Contention, type Wait } from "./contention";
-import { invalid, LockLost, toError, Unavailable, unavailable } from "./errors";
+import {
+  Forbidden, invalid, InvalidRequest, LockLost, toError, Unavailable, unavailable,
+} from "./errors";
 import { boundsOf, type Footprint, Use } from "./footprint";
 import type { Item } from "./item";
 import { Lock } from "./lock";
@@ -15,7 +17,7 @@ import { combined, isRelative, itemAfter } from "./own_writes";
 import { readOf, ReadSet } from "./read_set";
 import type { Refreshed } from "./refresh";
 import type { Limits } from "./request";
-import { LINEARIZABLE, type Routes } from "./routes";
+import { LINEARIZABLE, LOCAL, type Routes } from "./routes";
 import { Pages, type ScanOptions, spanOf } from "./scan";
 import { performance } from "./timers";
 import { backoffMs, sleep } from "./waiting";
@@ -30,6 +32,10 @@ const CONFLICT = unavailable(
 
 const lockLost = () =>
   new LockLost("lock_lost", "the lock is not held, so nothing was written; acquire it again");
+
+/** These errors can end a run before a node has compared its reads. They leave no write behind. */
+const isRefusal = (error: unknown) =>
+  error instanceof Forbidden || error instanceof InvalidRequest || error instanceof LockLost;
 
 /** One run of the function of `transact`. It keeps the writes until the commit. */
 export class Transaction {
@@ -50,15 +56,16 @@ export class Transaction {
     private readonly routes: Routes,
     private readonly limits: Limits & { deadline: number },
     private readonly refreshed: Refreshed,
+    private readonly consistency: typeof LINEARIZABLE | typeof LOCAL,
   ) {}
 
   /** @internal */
   static async run<T>(
     routes: Routes,
     body: (txn: Transaction) => T | Promise<T>,
-    options: CallOptions,
+    options: ReadOptions,
   ): Promise<T> {
-    checkOptions(options, "signal");
+    checkOptions(options, "local", "signal");
     const { caller } = routes;
     const { signal } = options;
     const startedAt = performance.now();
@@ -77,7 +84,9 @@ export class Transaction {
         if (contention.era !== caller.era) contention = new Contention(routes, startedAt);
         const { era, refreshed, reservation } = contention;
         const limits = { signal, deadline, era, reservation: reservation?.id };
-        const [txn, beganAt] = [new Transaction(routes, limits, refreshed), performance.now()];
+        const isLocal = options.local && conflicts === 0;
+        const txn = new Transaction(routes, limits, refreshed, isLocal ? LOCAL : LINEARIZABLE);
+        const beganAt = performance.now();
         const result = Promise.resolve(txn).then(body).then((value) => txn.#checkResult(value));
         const hasReturned = await result.then(() => true, () => false);
         txn.#hasEnded = true;
@@ -101,6 +110,7 @@ export class Transaction {
           const refreshLimits = { signal, deadline: lastStart(), era };
           if (await contention.afterConflict(lost, refreshLimits)) continue;
         } catch (error) {
+          if (isLocal && isRefusal(error)) continue; // A stale read may be the cause.
           if (!(error instanceof Unavailable)) throw error;
           if (error.code === "cancelled" && isLate()) break;
           // The reads describe a cluster that has been replaced, so the function runs again.
@@ -119,7 +129,7 @@ export class Transaction {
   async get(key: Bytes): Promise<Item | null> {
     const name = nameOf(toKey(key));
     const [item] = await this.#read([name], async () => {
-      this.#reads.note(name, await this.routes.get(keyOf(name), LINEARIZABLE, this.limits));
+      this.#reads.note(name, await this.routes.get(keyOf(name), this.consistency, this.limits));
     });
     return item ?? null;
   }
@@ -253,7 +263,7 @@ export class Transaction {
     this.#hasUsedRefreshed ||= rest !== bounds;
     const limit = isEmpty(rest) ? 0 : Math.min(left + deletions, ITEMS_MAX + 1) - page.length;
     const paging = { limit, reverse, keysOnly };
-    const pages = new Pages(this.routes, spanOf(rest), paging, this.limits, LINEARIZABLE);
+    const pages = new Pages(this.routes, spanOf(rest), paging, this.limits, this.consistency);
     const written = [...own.keys()].sort();
     if (reverse) written.reverse();
     const passed = { start: "", end: "", count: 0, use: readOf(!keysOnly) };
@@ -304,6 +314,7 @@ export class Transaction {
   }
 
   get #hasReadOneState(): boolean {
+    if (this.consistency === LOCAL) return false; // Even a single read may be stale.
     if (this.#hasUsedRefreshed) return this.refreshed.isConsistent && this.#requests.length === 0;
     // A page of a scan does not count, because it may have skipped empty ranges earlier.
     return this.#requests.length === 1 && this.#reads.scans.length === 0;

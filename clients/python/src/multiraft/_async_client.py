@@ -12,7 +12,7 @@ from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import AsyncLostEvent
 from ._feed import Consumer, FeedMode
-from ._keys import Keys
+from ._keys import LOCAL, Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
@@ -33,12 +33,18 @@ class AsyncKeyspace:
     def __init__(self, keys: Keys) -> None:
         self._keys = keys
 
-    async def get(self, key: Data) -> Item | None:
-        """Returns None if there is no such key."""
-        return await self._keys.get(key)
+    async def get(self, key: Data, *, local: bool = False) -> Item | None:
+        """Returns None if there is no such key.
 
-    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
-        """Reads up to 1,024 keys from one consistent state, and returns them in the same order."""
+        With `local`, it reads the nearest replica, whose data may be stale.
+        """
+        return await self._keys.get(key, None, LOCAL if local else {})
+
+    async def get_many(self, keys: Iterable[Data], *, local: bool = False) -> list[Item | None]:
+        """Reads up to 1,024 keys from one consistent state, and returns them in the same order.
+
+        It is linearizable even with `local`, because nodes have no local read of several keys.
+        """
         return await self._keys.get_many(keys)
 
     async def put(
@@ -124,13 +130,16 @@ class AsyncKeyspace:
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
+        local: bool = False,
     ) -> AsyncIterator[Item]:
         """Yields the keys in byte order, without `end`. The timeout applies to each page.
 
         `start` and `end` can narrow a prefix. With `keys_only`, the values are empty.
+        With `local`, it reads the nearest replicas, whose data may be stale.
         Inside transact(), use the scan of the transaction, because this one is not protected.
         """
-        pages = self._keys.pages(checked_span(prefix, start, end), limit, reverse, keys_only)
+        span = checked_span(prefix, start, end)
+        pages = self._keys.pages(span, limit, reverse, keys_only, LOCAL if local else {})
 
         async def items() -> AsyncIterator[Item]:
             while pages.has_more():
@@ -206,10 +215,15 @@ class AsyncKeyspace:
         mode = FeedMode(compact, status, exclusive, take_over, peek)
         return AsyncFeed(Consumer(self._keys, name, position, checkpoint, mode))
 
-    async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]]) -> T:
+    async def transact(
+        self, function: Callable[[AsyncTransaction], Awaitable[T]], *, local: bool = False
+    ) -> T:
         """Runs `function` as a serializable transaction, and returns its result.
 
         After a conflict the function runs again, so it should have no other effects.
+
+        With `local`, the first run reads the nearest replicas. The transaction stays strictly
+        serializable, because a stale read is a conflict.
         """
 
         async def call(current: Run) -> T:
@@ -219,7 +233,7 @@ class AsyncKeyspace:
                 raise InvalidRequest("AsyncClient.transact needs an async function")
             return await result
 
-        return await transact(self._keys, call)
+        return await transact(self._keys, call, local)
 
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> AsyncLock:
         """Returns a lock that is not held yet. `async with` waits for it, up to `wait` seconds."""

@@ -12,7 +12,7 @@ from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import LostEvent
 from ._feed import Consumer, FeedMode
-from ._keys import Keys
+from ._keys import LOCAL, Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
@@ -33,12 +33,18 @@ class Keyspace:
     def __init__(self, keys: Keys) -> None:
         self._keys = keys
 
-    def get(self, key: Data) -> Item | None:
-        """Returns None if there is no such key."""
-        return run(self._keys.get(key))
+    def get(self, key: Data, *, local: bool = False) -> Item | None:
+        """Returns None if there is no such key.
 
-    def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
-        """Reads up to 1,024 keys from one consistent state, and returns them in the same order."""
+        With `local`, it reads the nearest replica, whose data may be stale.
+        """
+        return run(self._keys.get(key, None, LOCAL if local else {}))
+
+    def get_many(self, keys: Iterable[Data], *, local: bool = False) -> list[Item | None]:
+        """Reads up to 1,024 keys from one consistent state, and returns them in the same order.
+
+        It is linearizable even with `local`, because nodes have no local read of several keys.
+        """
         return run(self._keys.get_many(keys))
 
     def put(
@@ -125,13 +131,16 @@ class Keyspace:
         limit: int | None = None,
         reverse: bool = False,
         keys_only: bool = False,
+        local: bool = False,
     ) -> Iterator[Item]:
         """Yields the keys in byte order, without `end`. The timeout applies to each page.
 
         `start` and `end` can narrow a prefix. With `keys_only`, the values are empty.
+        With `local`, it reads the nearest replicas, whose data may be stale.
         Inside transact(), use the scan of the transaction, because this one is not protected.
         """
-        pages = self._keys.pages(checked_span(prefix, start, end), limit, reverse, keys_only)
+        span = checked_span(prefix, start, end)
+        pages = self._keys.pages(span, limit, reverse, keys_only, LOCAL if local else {})
 
         def items() -> Iterator[Item]:
             while pages.has_more():
@@ -211,10 +220,13 @@ class Keyspace:
         run(consumer.open())
         return Feed(consumer)
 
-    def transact(self, function: Callable[[Transaction], T]) -> T:
+    def transact(self, function: Callable[[Transaction], T], *, local: bool = False) -> T:
         """Runs `function` as a serializable transaction, and returns its result.
 
         After a conflict the function runs again, so it should have no other effects.
+
+        With `local`, the first run reads the nearest replicas. The transaction stays strictly
+        serializable, because a stale read is a conflict.
         """
 
         async def call(current: Run) -> T:
@@ -224,7 +236,7 @@ class Keyspace:
                 raise InvalidRequest("an async function needs AsyncClient.transact")
             return result
 
-        return run(transact(self._keys, call))
+        return run(transact(self._keys, call, local))
 
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> Lock:
         """Returns a lock that is not held yet. `with` waits for it, up to `wait` seconds."""

@@ -37,6 +37,7 @@ from .errors import ConditionFailed, InvalidRequest, OutcomeUnknown, Unavailable
 
 # The flag -read of a node may choose a weaker default, which this parameter overrides.
 LINEARIZABLE = {"consistency": "linearizable"}
+LOCAL = {"consistency": "local"}
 # After these, a further retry by the same client would end in the same way.
 HOPELESS_CODES = ("idempotency_key_expired", "response_expired", "other_cluster")
 PAGE_ITEMS = 1000

@@ -7,7 +7,7 @@ from ._contention import Contention
 from ._keys import Keys
 from ._system import backoff, now
 from ._transaction import Run
-from .errors import Unavailable
+from .errors import Forbidden, InvalidRequest, LockLost, Unavailable
 
 COMMIT_SECONDS_MIN = 0.25
 COMMIT_SECONDS_MAX = 2.0
@@ -15,7 +15,7 @@ COMMIT_SECONDS_MAX = 2.0
 T = TypeVar("T")
 
 
-async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
+async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]], is_local: bool) -> T:
     timeout, started_at = keys.caller.timeout, now()
     deadline = started_at + timeout
     conflicts = 0
@@ -30,8 +30,8 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
             began_at, pinned = now(), contention.keys
             if contention.reservation:
                 pinned = pinned.reserved(contention.reservation.id)
-            run = Run(pinned, deadline, contention.refreshed)
-            failure = None
+            run = Run(pinned, deadline, contention.refreshed, is_local)
+            is_local, failure = False, None
             try:
                 try:
                     result = await function(run)
@@ -52,6 +52,11 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
                 # A run that began late may have too little time even on a healthy cluster.
                 if conflicts and deadline - began_at < 2 * margin and now() + margin >= deadline:
                     break
+                raise
+            except (Forbidden, InvalidRequest, LockLost):
+                # The commit was refused without a comparison, so a stale read may be the cause.
+                if run.is_local:
+                    continue
                 raise
             if has_committed:
                 if failure is not None:

@@ -8,7 +8,7 @@ from typing import NoReturn, Protocol, TypeVar
 
 from ._contention import Wait
 from ._footprint import Footprint, Use, span_of
-from ._keys import LINEARIZABLE, Keys
+from ._keys import LINEARIZABLE, LOCAL, Keys
 from ._lock import Lease
 from ._operations import BYTES_MAX, ITEMS_MAX, Compare, Op, checked_list, too_many_items
 from ._own_writes import combined, is_relative, item_after
@@ -25,10 +25,12 @@ T = TypeVar("T")
 class Run:
     """The reads and the buffered writes of one run of the function."""
 
-    def __init__(self, keys: Keys, deadline: float, refreshed: Refreshed) -> None:
+    def __init__(self, keys: Keys, deadline: float, refreshed: Refreshed, is_local: bool) -> None:
         self.keys = keys
         self.deadline = deadline
         self.refreshed = refreshed
+        self.is_local = is_local
+        self.consistency = LOCAL if is_local else LINEARIZABLE
         self.has_used_refreshed = False
         self.hook_seconds = 0.0
         self.reads = ReadSet()
@@ -82,7 +84,7 @@ class Run:
         key = checked_key(key)
         write = self.writes.get(key)
         if self._unread([key]):
-            read = self.keys.get(key, self.deadline, LINEARIZABLE)
+            read = self.keys.get(key, self.deadline, self.consistency)
             self.reads.note(key, await self.fetch(read, [key]))
         return item_after(write, self.reads.items.get(key))
 
@@ -167,6 +169,8 @@ class Run:
         return [Op.add(write.key, 0), write] if write.key in self._begun_with_add else [write]
 
     def _has_read_one_state(self) -> bool:
+        if self.is_local:
+            return False  # Even a single read may be stale.
         if self.has_used_refreshed:
             return self.refreshed.is_consistent and not self._requests
         # A page of a scan does not count, because it may have skipped empty ranges earlier.
@@ -220,7 +224,7 @@ class Scan:
         # the end of the span, or after the limit of the scan or of the transaction is reached.
         wanted = min(self._left + sum(each.kind == "delete" for each in self._own), ITEMS_MAX + 1)
         missing = max(int(wanted) - len(known), 0)
-        self._pages = run.keys.pages(rest, missing, reverse, keys_only, LINEARIZABLE)
+        self._pages = run.keys.pages(rest, missing, reverse, keys_only, run.consistency)
         self._passed = Scanned(has_values=not keys_only)
         run.reads.scans.append(self._passed)
 

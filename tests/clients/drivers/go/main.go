@@ -24,7 +24,7 @@ type request struct {
 	Snapshot, Feed, Position                   string
 	Checkpoint                                 *float64
 	Discovery, Sum                             *bool
-	Compact, Exclusive, Peek                   bool
+	Compact, Exclusive, Peek, Local            bool
 	TakeOver                                   bool   `json:"take_over"`
 	TokenFile                                  string `json:"token_file"`
 	KeyFile                                    string `json:"key_file"`
@@ -153,6 +153,33 @@ func (r *request) db() *multiraft.Keyspace {
 	return db
 }
 
+// itemReader has the reads that a keyspace, its local view and a snapshot have in common.
+type itemReader interface {
+	Get(context.Context, string) (*multiraft.Item, error)
+	Scan(context.Context, multiraft.ScanOptions) *multiraft.Scanner
+}
+
+// keyspace has the calls that can be local.
+type keyspace interface {
+	itemReader
+	GetMany(context.Context, ...string) ([]*multiraft.Item, error)
+	Transact(context.Context, func(*multiraft.Txn) error) error
+}
+
+func (r *request) keyspace() keyspace {
+	if r.Local {
+		return r.db().Local()
+	}
+	return r.db()
+}
+
+func (r *request) itemReader() itemReader {
+	if r.Local {
+		return r.keyspace()
+	}
+	return r.reader()
+}
+
 func (r *request) writeOptions() (options []multiraft.WriteOption) {
 	if r.TTL != nil {
 		options = append(options, multiraft.TTL(seconds(r.TTL)))
@@ -186,7 +213,7 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "close":
 		return nil, load[multiraft.Client](&clients, r.Client).Close()
 	case "get":
-		item, err := r.reader().Get(ctx, key)
+		item, err := r.itemReader().Get(ctx, key)
 		if item == nil {
 			return nil, err
 		}
@@ -200,9 +227,9 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		sum, err := r.db().Add(ctx, key, r.By)
 		return fmt.Sprint(sum), err
 	case "scan":
-		return r.collect(r.reader().Scan(ctx, r.scanOptions()))
+		return r.collect(r.itemReader().Scan(ctx, r.scanOptions()))
 	case "get_many":
-		return encodeAll(r.db().GetMany(ctx, r.keys()...))
+		return encodeAll(r.keyspace().GetMany(ctx, r.keys()...))
 	case "count":
 		return r.reader().Count(ctx, r.span())
 	case "delete_prefix":
@@ -221,7 +248,7 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "transact":
 		return r.transact(ctx)
 	case "transfer":
-		return nil, r.db().Transact(ctx, r.transfer)
+		return nil, r.keyspace().Transact(ctx, r.transfer)
 	case "watch":
 		watcher, err := r.db().Watch(ctx, multiraft.WatchOptions{
 			Key: key, Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Initial: r.Initial,

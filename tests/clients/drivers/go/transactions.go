@@ -108,7 +108,7 @@ func (r *request) retry(ctx context.Context) (any, error) {
 func (r *request) transact(ctx context.Context) (any, error) {
 	var runs int
 	var reads []any
-	err := r.db().Transact(ctx, func(txn *multiraft.Txn) error {
+	err := r.keyspace().Transact(ctx, func(txn *multiraft.Txn) error {
 		runs, reads = runs+1, []any{}
 		for _, step := range r.Steps {
 			if !step.isDue(runs) {
@@ -188,7 +188,7 @@ func (r *request) disturb(ctx context.Context, db *multiraft.Keyspace) (err erro
 }
 
 func (r *request) book(ctx context.Context) (hasRoom bool, err error) {
-	err = r.db().Transact(ctx, func(txn *multiraft.Txn) error {
+	err = r.keyspace().Transact(ctx, func(txn *multiraft.Txn) error {
 		taken, err := r.collect(txn.Scan(multiraft.ScanOptions{Prefix: string(r.Prefix)}))
 		if hasRoom = len(taken) < r.Limit; hasRoom {
 			txn.Put(string(r.Key), nil)

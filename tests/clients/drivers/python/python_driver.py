@@ -40,8 +40,9 @@ async def opened(handle: Any) -> Any:
     return await handle.__aenter__() if IS_ASYNC else handle
 
 
-async def transact(db: Any, function: Callable[[Any], Any]) -> Any:
-    return await result_of(db.transact(function if IS_ASYNC else lambda txn: run(function(txn))))
+async def transact(db: Any, function: Callable[[Any], Any], local: bool = False) -> Any:
+    own_kind = function if IS_ASYNC else lambda txn: run(function(txn))
+    return await result_of(db.transact(own_kind, local=local))
 
 
 async def scan(source: Any, take: int | None = None, **given: Any) -> list[Any]:
@@ -75,7 +76,7 @@ def shown(result: Any) -> Any:
     return str(result) if type(result) is int else result
 
 
-async def run_steps(db: Any, steps: list[Json]) -> Json:
+async def run_steps(db: Any, steps: list[Json], local: bool = False) -> Json:
     runs = 0
 
     async def take(txn: Any, reads: list[Any], op: str, catch: bool = False, **given: Any) -> None:
@@ -110,7 +111,7 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
             await take(txn, reads, **step)
         return {"runs": runs, "reads": reads}
 
-    return dict(await transact(db, function))
+    return dict(await transact(db, function, local))
 
 
 def journal_hook(path: str, crash: bool) -> Callable[[str], Any]:
@@ -189,11 +190,11 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         case "batch":
             return shown(await result_of(db.batch(operations(given["steps"]))))
         case "book":
-            return await transact(db, book)
+            return await transact(db, book, given.get("local", False))
         case "transact":
-            return await run_steps(db, given["steps"])
+            return await run_steps(db, **given)
         case "transfer":
-            await transact(db, transfer)
+            await transact(db, transfer, given.get("local", False))
         case "watch":
             named[name] = await opened(db.watch(**given))
         case "feed":

@@ -54,6 +54,9 @@ async function scan(source, { prefix, start, end, limit, reverse, keys_only, tak
   return items;
 }
 
+/** A snapshot refuses the option, even if it is undefined. */
+const near = (local) => local && { local };
+
 function toOp({ op, key, value, ttl, keep_ttl, by, sum }) {
   if (op === "put") return { put: { key, value, ttl, keepTtl: keep_ttl } };
   return { [op]: op === "add" ? { key, by: BigInt(by), ttl, sum } : { key } };
@@ -81,14 +84,14 @@ const operations = {
     clients.set(client, new Client(endpoints, options));
   },
   close: (db) => db.close(),
-  get: (db, { key, signal }) => db.get(key, { signal }),
-  get_many: (db, { keys, signal }) => db.getMany(keys, { signal }),
+  get: (db, { key, local, signal }) => db.get(key, { ...near(local), signal }),
+  get_many: (db, { keys, local, signal }) => db.getMany(keys, { local, signal }),
   put: (db, { key, value, ttl, keep_ttl, if_match, if_absent, signal }) =>
     db.put(key, value, { ttl, keepTtl: keep_ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
   delete: (db, { key, if_match, signal }) => db.delete(key, { ifMatch: if_match, signal }),
   add: (db, { key, by, signal }) => db.add(key, BigInt(by), { signal }),
   load,
-  scan: (db, request) => scan(db, request, { signal: request.signal }),
+  scan: (db, request) => scan(db, request, { ...near(request.local), signal: request.signal }),
   count: (db, { prefix, start, end, signal }) => db.count({ prefix, start, end, signal }),
   delete_prefix: (db, { prefix, signal }) => db.deletePrefix(prefix, { signal }),
   delete_span: (db, { start, end, signal }) => db.deleteSpan(start, end, { signal }),
@@ -96,12 +99,12 @@ const operations = {
     db.txn({ compare, then: then?.map(toOp), otherwise: otherwise?.map(toOp) }, { signal }),
   batch: (db, { steps, signal }) => db.batch(steps.map(toOp), { signal }),
   retry: (db, { text, same_user, signal }) => db.retry(text, { sameUser: same_user, signal }),
-  book: (db, { prefix, key, limit, signal }) => db.transact(async (txn) => {
+  book: (db, { prefix, key, limit, local, signal }) => db.transact(async (txn) => {
     const hasRoom = (await scan(txn, { prefix })).length < limit;
     if (hasRoom) txn.put(key, "");
     return hasRoom;
-  }, { signal }),
-  transact(db, { steps, signal }) {
+  }, { local, signal }),
+  transact(db, { steps, local, signal }) {
     let runs = 0;
     return db.transact(async (txn) => {
       const reads = [];
@@ -112,13 +115,13 @@ const operations = {
         });
       }
       return { runs, reads };
-    }, { signal });
+    }, { local, signal });
   },
-  transfer: (db, { from, to, amount, signal }) => db.transact(async (txn) => {
+  transfer: (db, { from, to, amount, local, signal }) => db.transact(async (txn) => {
     const [source, target] = await Promise.all([txn.get(from), txn.get(to)]);
     txn.put(from, String(Number(source.text) - amount));
     txn.put(to, String(Number(target.text) + amount));
-  }, { signal }),
+  }, { local, signal }),
   watch(db, { name, key, prefix, start, end, initial, status, position, signal }) {
     watches.set(name, db.watch({ key, prefix, start, end, initial, status, position, signal }));
     return watches.get(name).ready;
