@@ -1,4 +1,4 @@
-"""The code of docs/use/recipes.md, for its tests, the deployment drill and the benchmark."""
+"""The code of the manual's recipes, for their tests, the deployment drill and the benchmark."""
 
 import pathlib
 import re
@@ -11,7 +11,7 @@ def blocks_of(page: pathlib.Path) -> list[str]:
 
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/use/recipes.md"
-BLOCKS = blocks_of(PAGE)
+BLOCKS = blocks_of(PAGE) + blocks_of(PAGE.with_name("sqlite-copy.md"))
 # A module starts with a comment that names its file.
 MODULES = {name[1]: block for block in BLOCKS if (name := re.match(r"# (\w+)\.py\n", block))}
 EXAMPLES = [block for block in BLOCKS if block not in MODULES.values()]
@@ -20,5 +20,5 @@ EXAMPLES = [block for block in BLOCKS if block not in MODULES.values()]
 def load(name: str) -> Any:
     """Returns a new copy of the module."""
     module = types.ModuleType(name)
-    exec(compile(MODULES[name], f"{PAGE.name}: {name}.py", "exec"), vars(module))
+    exec(compile(MODULES[name], f"the recipe {name}.py", "exec"), vars(module))
     return module

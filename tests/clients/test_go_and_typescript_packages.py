@@ -18,8 +18,8 @@ def secure_cluster(new_shared_cluster):
     return new_shared_cluster(flags=flags, security="strict").start()
 
 
-def blocks(client, language):
-    page = (ROOT / f"docs/use/{client}.md").read_text()
+def blocks(name, language, section="use"):
+    page = (ROOT / f"docs/{section}/{name}.md").read_text()
     return re.findall(rf"^```{language}\n(.*?)^```$", page, re.M | re.S)
 
 
@@ -65,8 +65,7 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
     built = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
     shutil.copytree(ROOT / "clients" / client, package, ignore=built)
     project.mkdir()
-    installation = blocks(client, "sh")[:1] if client == "go" else blocks(client, "sh")
-    run("".join(installation), project, CHECKOUT=str(checkout))
+    run("".join(blocks(client, "sh")), project, CHECKOUT=str(checkout))
     program, command = build(project, package)
     shutil.rmtree(checkout)
 
@@ -92,7 +91,7 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
 def test_GoProgram_ThatImportsALibrary_BuildsOnceItRepeatsTheReplace(tmp_path):
     checkout, library, program = (tmp_path / name for name in ("checkout", "library", "program"))
     shutil.copytree(ROOT / "clients/go", checkout / "clients/go")
-    install, repeat_the_replace = blocks("go", "sh")
+    install, repeat_the_replace = blocks("go", "sh") + blocks("languages", "sh", "reference")
     library.mkdir()
     (library / "shop.go").write_text(
         'package shop\nimport "multiraft"\nvar Taken = multiraft.ErrLockTaken\n')

@@ -43,7 +43,8 @@ def released(tmp_path):
 
 def test_Consumer_Of_0_5_0_MissesNoChange_AtAnyStepOfItsUpgrade(new_cluster, released, tmp_path):
     def consume(library, recipe):
-        blocks = recipes.blocks_of(recipe / "docs/use/recipes.md")
+        page = "sqlite-copy.md" if recipe == ROOT else "recipes.md"
+        blocks = recipes.blocks_of(recipe / "docs/use" / page)
         [module] = (block for block in blocks if block.startswith("# sqlite_copy.py"))
         (tmp_path / "sqlite_copy.py").write_text(module)
         environment = {"MULTIRAFTCTL_ENDPOINTS": node.url,
