@@ -16,11 +16,6 @@ func (l LocalKeyspace) Get(ctx context.Context, key string) (*Item, error) {
 	return l.keyspace.get(ctx, key, local)
 }
 
-// GetMany is linearizable like [Keyspace.GetMany], because nodes have no local read of several keys.
-func (l LocalKeyspace) GetMany(ctx context.Context, keys ...string) ([]*Item, error) {
-	return l.keyspace.GetMany(ctx, keys...)
-}
-
 // Scan is like [Keyspace.Scan], but the items may be stale.
 func (l LocalKeyspace) Scan(ctx context.Context, options ScanOptions) *Scanner {
 	s := l.keyspace.Scan(ctx, options)

@@ -123,15 +123,6 @@ def test_GetAndScan_ReturnTheStateOfTheFollower(follower, clients, prefix, keys)
         at_once(read, readers)
 
 
-def test_GetMany_IsLinearizable(follower, clients, prefix, keys):
-    writer, *readers = clients
-    for db in readers:
-        reset(writer, db, prefix, keys)
-        with follower.held_back():
-            writer.put(keys[1], b"3")
-            assert values_of(db.get_many(keys=keys, local=True)) == [b"1", b"3", b"2"], db.language
-
-
 @pytest.mark.smoke
 def test_Transact_AfterAStaleRead_RunsAgain(follower, clients, prefix, keys):
     (writer, *readers), (a, b, z) = clients, keys

@@ -54,13 +54,10 @@ export class Keyspace {
     return await this.#routes.get(toKey(key), options.local ? LOCAL : "", options);
   }
 
-  /**
-   * Reads up to 1,024 keys from one consistent state, and returns them in the same order. It is
-   * linearizable even with `local`, because nodes have no local read of several keys.
-   */
-  async getMany(keys: readonly Bytes[], options: ReadOptions = {}): Promise<(Item | null)[]> {
+  /** Reads up to 1,024 keys from one consistent state, and returns them in the same order. */
+  async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Item | null)[]> {
     const names = toList("keys", keys).map((key) => nameOf(toKey(key)));
-    checkOptions(options, "local", "signal");
+    checkOptions(options, "signal");
     const found = await this.#routes.getMany(names, options);
     return names.map((name) => found.get(name) ?? null);
   }

@@ -40,11 +40,8 @@ class AsyncKeyspace:
         """
         return await self._keys.get(key, None, LOCAL if local else {})
 
-    async def get_many(self, keys: Iterable[Data], *, local: bool = False) -> list[Item | None]:
-        """Reads up to 1,024 keys from one consistent state, and returns them in the same order.
-
-        It is linearizable even with `local`, because nodes have no local read of several keys.
-        """
+    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Reads up to 1,024 keys from one consistent state, and returns them in the same order."""
         return await self._keys.get_many(keys)
 
     async def put(

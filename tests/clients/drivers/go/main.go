@@ -162,7 +162,6 @@ type itemReader interface {
 // keyspace has the calls that can be local.
 type keyspace interface {
 	itemReader
-	GetMany(context.Context, ...string) ([]*multiraft.Item, error)
 	Transact(context.Context, func(*multiraft.Txn) error) error
 }
 
@@ -229,7 +228,7 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "scan":
 		return r.collect(r.itemReader().Scan(ctx, r.scanOptions()))
 	case "get_many":
-		return encodeAll(r.keyspace().GetMany(ctx, r.keys()...))
+		return encodeAll(r.db().GetMany(ctx, r.keys()...))
 	case "count":
 		return r.reader().Count(ctx, r.span())
 	case "delete_prefix":

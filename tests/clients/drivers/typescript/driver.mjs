@@ -85,7 +85,7 @@ const operations = {
   },
   close: (db) => db.close(),
   get: (db, { key, local, signal }) => db.get(key, { ...near(local), signal }),
-  get_many: (db, { keys, local, signal }) => db.getMany(keys, { local, signal }),
+  get_many: (db, { keys, signal }) => db.getMany(keys, { signal }),
   put: (db, { key, value, ttl, keep_ttl, if_match, if_absent, signal }) =>
     db.put(key, value, { ttl, keepTtl: keep_ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
   delete: (db, { key, if_match, signal }) => db.delete(key, { ifMatch: if_match, signal }),
