@@ -235,6 +235,13 @@ TEST_F(HealthTest, NodeThatStopsIsFullOrDoesNotReport_IsNotReliedOn) {
   EXPECT_EQ(assess().failure_tolerance, 0u);
 }
 
+TEST_F(HealthTest, LogThatStallsOnAFullDisk_IsNoReasonToRemoveTheNode) {
+  said_[2].disk_stalled = true;
+  EXPECT_EQ(assess().problems.at(0).command, "multiraftctl node remove 2");
+  said_[2].disk_low = true;
+  EXPECT_EQ(assess().problems.at(0).code.name(), "disk_low");
+}
+
 TEST_F(HealthTest, FollowersThatCannotReachEachOther_NeedTheirLeader) {
   replication_[2].unheard = {NodeId(3)};
   EXPECT_THAT(stop(1).reasons, ElementsAre(HasSubstr("node 2 does not hear from node 3")));

@@ -91,7 +91,8 @@ void add_reported_problems(cluster::ReplicationView& replication, std::vector<Pr
   for (const registry::NodeRecord& node : replication.registry().nodes()) {
     const auto& entry = replication.condition(node.id).entry;
     if (!entry) continue;
-    if (entry->report.disk_stalled) disks.add(node.id);
+    // A full disk stalls the log too. Its remedy is that of `disk_low`, not the node's removal.
+    if (entry->report.disk_stalled && !entry->report.disk_low) disks.add(node.id);
     if (entry->report.engine_stalled) engines.add(node.id);
     if (entry->report.worker_stalled) workers.add(node.id);
     if (entry->report.replicas_stopped > 0) stopped.add(node.id);
