@@ -77,8 +77,7 @@ void add_groups(const host::HostStats& h, Families& f) {
 void add_disk(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_disk_free_bytes", "Free bytes on the disk of the state directory",
           h.disk_free_bytes);
-  f.gauge("multiraft_disk_state",
-          "Free disk space: 0 enough, 1 low (writes that need space are refused), 2 critical",
+  f.gauge("multiraft_disk_state", "Free disk space: 0 enough, 1 low, 2 critical",
           static_cast<uint64_t>(h.disk_state));
   f.counter("multiraft_disk_stalls_total",
             "Times that a log write took longer than an election timeout", h.disk_stalls);

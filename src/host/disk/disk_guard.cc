@@ -203,15 +203,14 @@ std::string DiskGuard::describe() const {
   if (files_low_) {
     return "node " + to_string(node_) + " can create " + std::to_string(free_files_) +
            " more files (inodes) in " + state_dir_ + "; once that falls below " +
-           std::to_string(thresholds_.low_files) +
-           ", writes that need space are refused until it is " +
+           std::to_string(thresholds_.low_files) + ", the disk counts as full until it is " +
            std::to_string(thresholds_.ok_files);
   }
   const uint64_t needed_bytes =
       thresholds_.ok_bytes + (state() == DiskState::kCritical ? thresholds_.reserve_bytes : 0);
   return "node " + to_string(node_) + " has " + mebibytes(free_bytes_) +
          " of free disk space left in " + state_dir_ + "; once that falls below " +
-         mebibytes(thresholds_.low_bytes) + ", writes that need space are refused until it is " +
+         mebibytes(thresholds_.low_bytes) + ", the disk counts as full until it is " +
          mebibytes(needed_bytes);
 }
 
