@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstring>
+#include <iterator>
 
+#include "admission/divided_limit.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
@@ -27,6 +29,8 @@ static_assert(limits::kKeyBytesMax <= UINT16_MAX && limits::kValueBytesMax <= UI
 constexpr size_t kBlockBytesMin = 512;
 constexpr size_t kBlockBytesMax = 64 * limits::kKiB;
 constexpr size_t kBlocksPerHistory = 8;
+/// See HistoryLimits::bytes_per_node.
+constexpr size_t kSparedDivisor = 4;
 
 }  // namespace
 
@@ -42,23 +46,39 @@ void HistoryBudget::enqueue(Sealed block) {
   sweep_at_ = 2 * oldest_first_.size();
 }
 
-void HistoryBudget::shrink(const ChangeHistory& writer) {
-  std::optional<Sealed> own;
-  while (used() > limit_of("history bytes", limits_.bytes_per_node, 2 * kBlockBytesMin)) {
-    Sealed oldest;
-    {
-      const MutexLock lock(mutex_);
-      if (oldest_first_.empty()) break;
-      oldest = std::move(oldest_first_.front());
-      oldest_first_.pop_front();
-    }
+std::optional<HistoryBudget::Sealed> HistoryBudget::take_next_to_drop(size_t bytes_max) {
+  const MutexLock lock(mutex_);
+  while (!oldest_first_.empty() && spared_bytes_ <= bytes_max / kSparedDivisor) {
+    Sealed oldest = std::move(oldest_first_.front());
+    oldest_first_.pop_front();
     const auto owner = oldest.history.lock();
     if (!owner) continue;
-    if (!oldest.is_last) {
-      owner->drop_through(oldest.end);
+    const std::optional<size_t> bytes = owner->block_bytes_if_within(
+        oldest.end, bytes_max / admission::DividedLimit::kModestDivisor);
+    if (!bytes) return oldest;
+    spared_bytes_ += oldest.bytes = *bytes;
+    spared_.push_back(std::move(oldest));
+  }
+  if (spared_.empty()) return std::nullopt;
+  Sealed oldest = std::move(spared_.front());
+  spared_.pop_front();
+  spared_bytes_ -= oldest.bytes;
+  return oldest;
+}
+
+void HistoryBudget::shrink(const ChangeHistory& writer) {
+  const size_t bytes_max = limit_of("history bytes", limits_.bytes_per_node, 2 * kBlockBytesMin);
+  std::optional<Sealed> own;
+  while (used() > bytes_max) {
+    const std::optional<Sealed> oldest = take_next_to_drop(bytes_max);
+    if (!oldest) break;
+    const auto owner = oldest->history.lock();
+    if (!owner) continue;
+    if (!oldest->is_last) {
+      owner->drop_through(oldest->end);
     } else if (owner.get() == &writer) {
       own = Sealed{owner, owner->end().offset, true};
-    } else if (const auto end = owner->drop_if_idle(oldest.end)) {
+    } else if (const auto end = owner->drop_if_idle(oldest->end)) {
       enqueue({owner, *end, true});
     }
   }
@@ -158,6 +178,13 @@ void ChangeHistory::restart(kv::Revision applied) {
   tail_ = nullptr;
   last_.reset();
   unpublished_.clear();
+}
+
+std::optional<size_t> ChangeHistory::block_bytes_if_within(Offset end, size_t bytes_max) const {
+  const MutexLock lock(mutex_);
+  const auto after = std::ranges::lower_bound(blocks_, end, {}, &Block::begin);
+  if (bytes_ > bytes_max || after == blocks_.begin()) return std::nullopt;
+  return (*std::prev(after))->capacity;
 }
 
 void ChangeHistory::drop_front() {

@@ -22,7 +22,8 @@ struct HistoryLimits {
   /// A group drops its oldest changes while the remaining ones still reach one of these limits.
   size_t changes_per_group = 100'000;
   size_t bytes_per_group = 64 * limits::kMiB;
-  /// For all groups together. Above it the oldest changes of the node are dropped.
+  /// For all groups together. Above it the oldest changes of the node are dropped, but a
+  /// quarter is a reserve for groups that have little, so that busy groups cannot displace them.
   size_t bytes_per_node = 256 * limits::kMiB;
 };
 
@@ -41,12 +42,14 @@ class HistoryBudget {
     std::weak_ptr<ChangeHistory> history;
     uint64_t end = 0;
     bool is_last = false;  ///< The history's last block, which may have grown since.
+    size_t bytes = 0;      ///< Set when it is spared.
   };
   /// The changes before `block.end` may be dropped, after those of all earlier calls.
   void enqueue(Sealed block);
   /// Drops the oldest changes of the node while it is over its limit, but not the last block of
   /// `writer`, whose readers have had no time to see it.
   void shrink(const ChangeHistory& writer);
+  std::optional<Sealed> take_next_to_drop(size_t bytes_max);
   void take(size_t bytes) { used_.fetch_add(bytes, std::memory_order_relaxed); }
   void give_back(size_t bytes) { used_.fetch_sub(bytes, std::memory_order_relaxed); }
 
@@ -54,6 +57,9 @@ class HistoryBudget {
   std::atomic<size_t> used_{0};
   Mutex mutex_;
   std::deque<Sealed> oldest_first_ MR_GUARDED_BY(mutex_);
+  /// Blocks of modest groups that have left `oldest_first_`.
+  std::deque<Sealed> spared_ MR_GUARDED_BY(mutex_);
+  size_t spared_bytes_ MR_GUARDED_BY(mutex_) = 0;
   size_t sweep_at_ MR_GUARDED_BY(mutex_) = 0;  ///< Doubles, so that sweeps are not quadratic.
 };
 
@@ -122,6 +128,9 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
     Content published;  ///< Protected by the mutex.
   };
 
+  /// The memory of the block that contains the byte before `end`. nullopt if there is none, or if
+  /// the history has more than `bytes_max`.
+  std::optional<size_t> block_bytes_if_within(Offset end, size_t bytes_max) const;
   void drop_front() MR_REQUIRES(mutex_);
   void drop_through(Offset end);
   /// Drops everything if the history still ends at `end`. Otherwise returns where it ends now.

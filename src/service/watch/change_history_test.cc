@@ -40,6 +40,10 @@ class HistoryBudgetTest : public ::testing::Test {
   void add_idle_groups(int count) {
     for (int i = 0; i < count; ++i) write(*new_history(), kNodeBytes / 8);
   }
+  /// As many bytes, in groups that are small enough for the reserve.
+  void add_modest_groups(int count) {
+    for (int i = 0; i < 16 * count; ++i) write(*new_history(), kNodeBytes / 128);
+  }
 
   const std::shared_ptr<HistoryBudget> budget_ =
       std::make_shared<HistoryBudget>(HistoryLimits{.bytes_per_node = kNodeBytes});
@@ -60,20 +64,33 @@ TEST_F(HistoryBudgetTest, GroupThatLostItsLastBlock_GoesOn_ForReadersThatHadRead
   write(*quiet, 10);
   const auto held = quiet->read(0);
   const ChangeHistory::Offset end = quiet->end().offset;
-  add_idle_groups(20);
+  add_modest_groups(20);
   EXPECT_FALSE(quiet->find(kv::Revision(0)));
   write(*quiet, 10);
   EXPECT_TRUE(quiet->read(end));
   EXPECT_EQ(changes_after(*quiet, 1), 1u);
-  add_idle_groups(20);
+  add_modest_groups(20);
   EXPECT_FALSE(quiet->find(kv::Revision(1)));
+}
+
+TEST_F(HistoryBudgetTest, BusyGroups_DoNotDisplaceTheChangesOfAQuietOne) {
+  const auto quiet = new_history();
+  for (int i = 0; i < 50; ++i) write(*quiet, 100);
+  const auto busy = new_history();
+  for (int i = 0; i < 1000; ++i) write(*busy, kNodeBytes / 100);
+  add_idle_groups(20);
+  EXPECT_EQ(changes_after(*quiet, 0), 50u);
+  EXPECT_LE(budget_->used(), kNodeBytes);
+  add_modest_groups(20);
+  EXPECT_FALSE(quiet->find(kv::Revision(0))) << "the reserve has a limit";
+  EXPECT_LE(budget_->used(), kNodeBytes);
 }
 
 TEST_F(HistoryBudgetTest, LastBlockThatStillGrows_Stays) {
   const auto slow = new_history();
   for (int i = 0; i < 15; ++i) {
     write(*slow, 1);
-    add_idle_groups(4);
+    add_modest_groups(4);
   }
   EXPECT_EQ(changes_after(*slow, 0), 15u);
 }
