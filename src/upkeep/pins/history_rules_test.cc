@@ -90,6 +90,16 @@ TEST(HistoryUse, PinsThatShareRows_DoNotCountThemTwiceAfterADrop) {
   EXPECT_FALSE(first_to_go(use.holders()));
 }
 
+TEST(HistoryUse, OldPinOfAModestTenant_OutlastsThoseOfAGreedyOne) {
+  const auto snapshot = [](uint64_t id) { return PinName{.id = id, .owner = 7}; };
+  std::map<PinName, Holding> holders{{kFirstFeed, {100, 1}}, {snapshot(1), {1'000, 2}}};
+  EXPECT_EQ(first_to_go(holders), snapshot(1));
+  for (uint64_t id = 1; id <= 10; ++id) holders[snapshot(id)] = {100, 20 - id};
+  EXPECT_EQ(first_to_go(holders), snapshot(10)) << "the snapshots of one user count together";
+  holders[kFirstFeed].bytes = 500;
+  EXPECT_EQ(first_to_go(holders), kFirstFeed);
+}
+
 class NodeSpace : public ::testing::Test {
  protected:
   /// Node 1 leads three ranges, of which node 3 has room for 1,000 bytes.
@@ -125,6 +135,13 @@ TEST_F(NodeSpace, AnotherLeaderHasOlderRows_ThisOneWaitsForIt) {
   second_.shares = {{NodeId(3), 450, 49}};
   EXPECT_THAT(divide().drops, IsEmpty());
   EXPECT_TRUE(divide().is_tight);
+}
+
+TEST_F(NodeSpace, AnotherLeaderHoldsFarMore_ThisOneLetsItActDespiteItsNewerRows) {
+  second_.shares = {{NodeId(3), 2'000, 90}};
+  const SpaceVerdict verdict = divide();
+  EXPECT_THAT(verdict.drops, IsEmpty());
+  EXPECT_GT(verdict.shares.at(1).oldest_ms, 90U);
 }
 
 TEST(PassPace, LargeHistory_Rests_AndDoesNotDelayASmallOne) {

@@ -21,6 +21,23 @@ void Holding::add(const Holding& more) {
   bytes += more.bytes;
 }
 
+std::optional<PinName> first_to_go(const std::map<PinName, Holding>& holders) {
+  const auto tenant_of = [](PinName pin) {
+    if (!pin.is_feed) pin.id = 0;
+    return pin;
+  };
+  std::map<PinName, uint64_t> by_tenant;
+  uint64_t largest = 0;
+  for (const auto& [pin, held] : holders) {
+    largest = std::max(largest, by_tenant[tenant_of(pin)] += held.bytes);
+  }
+  std::map<PinName, Holding> candidates;
+  for (const auto& [pin, held] : holders) {
+    if (!is_modest(by_tenant[tenant_of(pin)], largest)) candidates.emplace(pin, held);
+  }
+  return oldest_holder(candidates);
+}
+
 void HistoryUse::add(const kv::HistoryPage& page) {
   MR_ASSERT(page.held.size() == page.pins.parts().size());
   if (!saved_through_) {

@@ -39,7 +39,7 @@ struct Holding {
 /// The holder of the oldest rows. Holders of less than a sixteenth of what the largest one has are
 /// spared, because their loss would free almost nothing. nullopt if nothing is held.
 template <class Name>
-std::optional<Name> first_to_go(const std::map<Name, Holding>& holders) {
+std::optional<Name> oldest_holder(const std::map<Name, Holding>& holders) {
   constexpr uint64_t kSparedDivisor = 16;
   uint64_t largest = 0;
   for (const auto& [name, held] : holders) largest = std::max(largest, held.bytes);
@@ -50,6 +50,13 @@ std::optional<Name> first_to_go(const std::map<Name, Holding>& holders) {
   }
   return first;
 }
+
+/// True if `bytes` are so far below those of the largest tenant that their holder keeps its pins.
+inline bool is_modest(uint64_t bytes, uint64_t largest) { return bytes < largest / 2; }
+
+/// The oldest_holder() among the tenants that are not modest. Each feed is a tenant, and so are the
+/// snapshots of one user together.
+std::optional<PinName> first_to_go(const std::map<PinName, Holding>& holders);
 
 /// The result of a pass over the saved rows of a range.
 class HistoryUse {

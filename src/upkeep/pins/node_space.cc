@@ -68,7 +68,11 @@ SpaceVerdict divide_space(NodeId self, std::span<const LedHistory> led,
   for (const auto& [member, share] : own) {
     const std::optional<PinName> pin = first_to_go(share.holders);
     if (!pin) continue;
-    const uint64_t oldest_ms = share.holders.at(*pin).oldest;
+    // A leader that holds little reports its rows as the newest, so that a larger one acts.
+    const bool is_spared = std::ranges::any_of(by_leader[member], [&share](const auto& other) {
+      return is_modest(share.bytes, other.second.bytes);
+    });
+    const uint64_t oldest_ms = is_spared ? UINT64_MAX : share.holders.at(*pin).oldest;
     verdict.shares.push_back({member, share.bytes, oldest_ms});
     by_leader[member][self] = {share.bytes, oldest_ms};
     const auto report = reports.find(member);
@@ -78,7 +82,7 @@ SpaceVerdict divide_space(NodeId self, std::span<const LedHistory> led,
     verdict.is_tight = true;
     // Only one leader acts at a time. Otherwise each would free the whole excess, and those that
     // have only young pins would drop these.
-    if (first_to_go(by_leader[member]) != self) continue;
+    if (oldest_holder(by_leader[member]) != self) continue;
     verdict.endangered.push_back(*pin);
     if (bytes > bytes_max) drop_enough(*pin, share, bytes - bytes_max, verdict.drops);
   }
