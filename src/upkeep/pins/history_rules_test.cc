@@ -144,6 +144,16 @@ TEST_F(NodeSpace, AnotherLeaderHoldsFarMore_ThisOneLetsItActDespiteItsNewerRows)
   EXPECT_GT(verdict.shares.at(1).oldest_ms, 90U);
 }
 
+TEST(SharedRows, OfOneUsersSnapshots_CountOnce) {
+  const PinName greedy{.id = 9, .owner = 2};
+  std::vector<LedHistory> led{{GroupId(1), {NodeId(1)}, 80, {}},
+                              {GroupId(2), {NodeId(1)}, 1'000, {{greedy, {1'000, 70}}}}};
+  for (uint64_t id = 1; id <= 8; ++id) led[0].holders[{.id = id, .owner = 1}] = {80, 50};
+  const nodes::HistoryReport own{1'000};
+  EXPECT_THAT(divide_space(NodeId(1), led, {{NodeId(1), &own}}).drops,
+              ElementsAre(Pair(GroupId(2), greedy)));
+}
+
 TEST(PassPace, LargeHistory_Rests_AndDoesNotDelayASmallOne) {
   using Need = PassPace::Need;
   const PassPace large{{}, 2 * env::kSecond, 500};

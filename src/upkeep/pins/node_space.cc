@@ -1,6 +1,7 @@
 #include "upkeep/pins/node_space.h"
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 
 #include "base/limits.h"
@@ -15,6 +16,22 @@ struct OwnShare {
   std::map<PinName, Holding> holders;
   std::vector<const LedHistory*> ranges;
 };
+
+/// The snapshots of one user often share their rows, and cannot hold more than the range has.
+std::map<PinName, Holding> without_repeats(const LedHistory& range) {
+  std::map<uint64_t, uint64_t> bytes_by_owner;
+  for (const auto& [pin, held] : range.holders) {
+    if (!pin.is_feed) bytes_by_owner[pin.owner] += held.bytes;
+  }
+  std::map<PinName, Holding> holders = range.holders;
+  for (auto& [pin, held] : holders) {
+    const uint64_t sum = pin.is_feed ? 0 : bytes_by_owner[pin.owner];
+    if (sum <= range.bytes) continue;
+    const double part = static_cast<double>(held.bytes) / static_cast<double>(sum);
+    held.bytes = static_cast<uint64_t>(std::ceil(part * static_cast<double>(range.bytes)));
+  }
+  return holders;
+}
 
 /// Begins where the pin holds the most. Other pins may need the same rows, which a later round
 /// finds out.
@@ -44,11 +61,12 @@ SpaceVerdict divide_space(NodeId self, std::span<const LedHistory> led,
                           const std::map<NodeId, const nodes::HistoryReport*>& reports) {
   std::map<NodeId, OwnShare> own;
   for (const LedHistory& range : led) {
+    const std::map<PinName, Holding> holders = without_repeats(range);
     for (const NodeId member : range.members) {
       OwnShare& share = own[member];
       share.bytes += range.bytes;
       share.ranges.push_back(&range);
-      for (const auto& [pin, held] : range.holders) share.holders[pin].add(held);
+      for (const auto& [pin, held] : holders) share.holders[pin].add(held);
     }
   }
   std::map<NodeId, std::map<NodeId, Holding>> by_leader;  // For each member.
