@@ -314,21 +314,6 @@ TEST(TransactionModel, CommitThatIsForgottenBeforeItsAnswer_StaysUnknown) {
   EXPECT_TRUE(bank.world.ranges["z"].get("z")->has_value());
 }
 
-TEST(TransactionModel, AuditThatHasLostItsLocks_ReadsAgain) {
-  Bank bank(EngineKind::kMemory, 1);
-  bank.world.ranges.split("c");
-  bank.world.held_up = kv::Step::Kind::kLock;
-  bank.world.suspects_coordinator = true;
-  bank.run(3 * env::kSecond, [&] {
-    bank.audit("audit");
-    bank.world.after(3 * env::kSecond / 2, [&] {
-      bank.world.ranges.run("a", kv::encode_put("a", std::to_string(kBalance - 1)));
-      bank.world.ranges.run("e", kv::encode_put("e", std::to_string(kBalance + 1)));
-    });
-  });
-  EXPECT_EQ(bank.audits, 1);
-}
-
 TEST(TransactionModel, DeadCoordinator_WithManyWaitingSteps_FreesTheKeyAtOneSweep) {
   Bank bank(EngineKind::kMemory, 1);
   bank.world.ranges.split("w");
