@@ -214,6 +214,8 @@ def require(*tools):
 def servers(arguments, program="multiraft"):
     """NAME=FOLDER of --server, or the release build of this checkout."""
     pairs = [argument.split("=", 1) for argument in arguments] or [["multiraft", harness.BIN]]
+    if any(len(pair) != 2 for pair in pairs):
+        sys.exit("write --server as NAME=FOLDER")
     for _, folder in pairs:
         if not (pathlib.Path(folder) / program).exists():
             sys.exit(f"no {program} in {folder}; build it first")
