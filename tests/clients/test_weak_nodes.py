@@ -66,15 +66,21 @@ def test_Node_ThatKeepsFailing_IsTriedEverMoreRarely(drivers, zones):
         def refuse(request):
             if not request.is_for("kv"):
                 return None
-            times.append(time.monotonic())
+            refusals.append(time.monotonic())
             return UNAVAILABLE
 
-        times = []
+        def count_call():
+            """A call asks the node again if the probe of the other one is late."""
+            times.extend(refusals[:1])
+            refusals.clear()
+            return len(times) >= 4
+
+        refusals, times = [], []
         proxies = zones(near, far)
         db = open_at(driver, proxies)
         wait_until_used(db, proxies, 0)
         proxies[0].plan.choose = refuse
-        uses_until(db, proxies, lambda: len(times) >= 4)
+        uses_until(db, proxies, count_call)
         pauses = [later - earlier for earlier, later in itertools.pairwise(times)]
         assert pauses[0] > 2 and pauses[1] > 4 and pauses[2] > 8, (driver.language, pauses)
 
