@@ -7,6 +7,7 @@
 #include "base/range_groups.h"
 #include "registry/command.h"
 #include "registry/single_voter.h"
+#include "registry/successors.h"
 #include "registry/targets.h"
 
 namespace multiraft::sim {
@@ -122,6 +123,8 @@ void VoterJudge::note_intent(GroupId id, NodeId leader) {
     intent.changed_at = machines_.now();
   }
   for (const registry::MemberRecord& member : group->members) {
+    if (registry::is_future_voter(member)) unconfirmed_.insert(member.replica);
+    if (member.confirmed) unconfirmed_.erase(member.replica);
     if (!member.leaving || !member.voter) continue;
     const NodeId former = member.replica.node();
     intent.has_lost_a_node |= !stays(*view, former) && !needs_successor(*view, id, former);
@@ -224,12 +227,13 @@ std::string VoterJudge::judge_leavers(const registry::RegistryView& view,
                                       const std::vector<ReplicaId>& before,
                                       const std::vector<ReplicaId>& after) const {
   size_t places = after.size();
-  size_t withdrawn = 0;  // Voters whose addition was cancelled.
+  size_t withdrawn = 0;  // Voters whose addition or promotion was cancelled.
   for (const ReplicaId id : without(before, after)) {
     const registry::MemberRecord* const member = group.member(id);
     if (must_go_first(view, group, id)) {
       ++places;
-    } else if (member && member->leaving && !member->confirmed) {
+    } else if (member && !member->confirmed &&
+               (member->leaving || (!member->voter && unconfirmed_.contains(id)))) {
       ++withdrawn;
     }
   }

@@ -71,6 +71,7 @@ class VoterJudge {
   env::SimExecutor executor_;
   std::map<GroupId, std::pair<Term, LogIndex>> last_proposals_;
   std::map<ReplicaId, Term> acknowledged_in_;  ///< The last term in which it accepted entries.
+  std::set<ReplicaId> unconfirmed_;  ///< Was to get a vote, which the registry has not confirmed.
   std::map<GroupId, Intent> intents_;
   std::map<NodeId, Spares> removals_;
   bool lacked_nodes_ = false;  ///< At some time fewer than three nodes were to stay.
