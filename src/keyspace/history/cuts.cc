@@ -214,7 +214,8 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     }
     request_.hold_ns = limits_.hold_ns;
     time_ = wall_time_of(ranges_.clock);
-    if (plan_->on_last_round) plan_->on_last_round();
+    // If the attempt starts again, its callers have been waiting since the first time.
+    if (Task notify = std::exchange(plan_->on_last_round, nullptr)) notify();
     auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
       return self->first_unconfirmed(reports) == nullptr;
     };

@@ -79,6 +79,8 @@ endforeach()
 add_test(NAME multiraft_sim_history_91 COMMAND multiraft_sim --schedule history --replay 91)
 # The removal of a node cancels a promotion that the range has already made.
 add_test(NAME multiraft_sim_history_113 COMMAND multiraft_sim --schedule history --replay 113)
+# The cut of a checkpoint starts again after its last round, with a member that it did not know.
+add_test(NAME multiraft_sim_history_138 COMMAND multiraft_sim --schedule history --replay 138)
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 # Few seeds show a stale read, and the run ends at the first one.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 1000)
