@@ -54,14 +54,25 @@ struct KeyEraseOptions {
   uint64_t first_attempt = 0;     ///< See KeyWriteOptions.
 };
 
+/// For an add. kUnsupported until all nodes are upgraded.
+struct CounterRules {
+  /// An add of a negative number fails with kConflict if its sum would be lower.
+  std::optional<int64_t> at_least{};
+  /// An add of a positive number fails with kConflict if its sum would be higher.
+  std::optional<int64_t> at_most{};
+  bool delete_at_zero = false;  ///< A sum of 0 erases the key. It excludes `ttl_seconds`.
+};
+
 struct KeyOperation {
-  enum class Kind : uint8_t { kGet, kPut, kErase, kAdd };
+  enum class Kind : uint8_t { kGet, kPut, kErase, kAdd, kMax };
   Kind kind = Kind::kGet;
   std::string key{};
   std::string value{};       ///< For kPut.
   uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates the key. 0: never expires.
-  int64_t by = 0;            ///< For kAdd.
+  int64_t by = 0;            ///< For kAdd and kMax.
   bool keep_ttl = false;     ///< For kPut; see KeyWriteOptions.
+  CounterRules rules{};      ///< For kAdd.
+  bool omits_sum = false;    ///< For kAdd: its result is empty, and it waits for no other such add.
 
   static KeyOperation get(std::string key) { return {Kind::kGet, std::move(key)}; }
   static KeyOperation put(std::string key, std::string value) {
@@ -69,8 +80,12 @@ struct KeyOperation {
   }
   static KeyOperation erase(std::string key) { return {Kind::kErase, std::move(key)}; }
   /// See Keyspace::add(). If it fails, its transaction changes nothing.
-  static KeyOperation add(std::string key, int64_t by) {
-    return {Kind::kAdd, std::move(key), {}, 0, by};
+  static KeyOperation add(std::string key, int64_t by, const CounterRules& rules = {}) {
+    return {Kind::kAdd, std::move(key), {}, 0, by, false, rules};
+  }
+  /// See Keyspace::max(). Its result is empty.
+  static KeyOperation max(std::string key, int64_t to) {
+    return {Kind::kMax, std::move(key), {}, 0, to};
   }
 };
 
@@ -319,7 +334,10 @@ class Keyspace {
   /// Adds to a counter, which is a signed 64-bit integer in decimal text, and returns the sum. A
   /// missing key counts as 0, and an existing key keeps its expiry time. kInvalidArgument: the
   /// value is not a counter, or the sum would overflow. kUnsupported until all nodes are upgraded.
-  Result<int64_t> add(std::string_view key, int64_t by, const KeyWriteOptions& options = {});
+  Result<int64_t> add(std::string_view key, int64_t by, const KeyWriteOptions& options = {},
+                      const CounterRules& rules = {});
+  /// Raises a counter to `to` unless it is higher, and creates a missing one. It fails like add().
+  Status max(std::string_view key, int64_t to, const KeyWriteOptions& options = {});
 
   // -- Keys of any ranges, atomically.
 

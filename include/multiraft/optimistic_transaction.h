@@ -50,7 +50,10 @@ class OptimisticTransaction {
   void put(std::string_view key, std::string_view value, const TransactionPutOptions& options = {});
   void erase(std::string_view key);
   /// See Keyspace::add(). It does not read the key, so concurrent adds do not conflict.
-  void add(std::string_view key, int64_t by, uint32_t ttl_seconds = 0);
+  void add(std::string_view key, int64_t by, uint32_t ttl_seconds = 0,
+           const CounterRules& rules = {});
+  /// See Keyspace::max(). It does not read the key either.
+  void max(std::string_view key, int64_t to);
   /// The transaction commits only while this lock is held.
   virtual void require(const KeyLock& lock) = 0;
 
@@ -71,7 +74,8 @@ struct TransactionOptions {
 /// should have no other effects. If it returns an error, nothing is written, and the error is
 /// returned once the reads that led to it have proved consistent. Exceptions pass through at once.
 ///
-/// kConflict: a required lock is lost. kUnavailable: among other causes, all runs had conflicts.
+/// kConflict: a required lock is lost, or an add would cross its bound. kUnavailable: among other
+/// causes, all runs had conflicts.
 /// kInvalidArgument, kTooLarge: the message names the limit that was exceeded.
 Status run_transaction(Keyspace& keys,
                        const std::function<Status(OptimisticTransaction&)>& function,

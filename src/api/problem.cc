@@ -237,7 +237,8 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "no_owner") return no_owner();
   if (error.reason == "cross_range") return cross_range(error.detail);
   if (error.reason == service::kForbidden) return forbidden(error.detail);
-  if (error.reason == "not_a_number" || error.reason == "overflow") {
+  if (error.reason == "not_a_number" || error.reason == "overflow" ||
+      error.reason == "out_of_bounds") {
     return make(422, error.reason, "The add is not possible", error.detail);
   }
   if (error.reason == "precondition_failed") {

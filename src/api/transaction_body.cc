@@ -6,12 +6,12 @@
 #include <optional>
 #include <utility>
 
+#include "api/counter_fields.h"
 #include "api/json_document.h"
 #include "api/text.h"
 #include "base/base64.h"
 #include "base/limits.h"
 #include "base/span.h"
-#include "kv/counter.h"
 #include "kv/kv_engine.h"
 
 namespace multiraft::api {
@@ -265,7 +265,7 @@ class TransactionParser {
 
   void take_operation(const json::object& fields, std::vector<kv::Operation>& operations) {
     if (fields.size() != 1) {
-      return fail("must have exactly one of \"put\", \"delete\", \"get\" and \"add\"");
+      return fail("must have exactly one of \"put\", \"delete\", \"get\", \"add\" and \"max\"");
     }
     const auto& field = *fields.begin();
     kv::Operation operation;
@@ -275,6 +275,9 @@ class TransactionParser {
       operation.kind = kv::Operation::Kind::kDelete;
     } else if (field.key() == "add") {
       operation.kind = kv::Operation::Kind::kAdd;
+    } else if (field.key() == "max" && !is_batch_) {
+      operation.kind = kv::Operation::Kind::kAdd;
+      operation.rule.is_max = operation.hides_sum = true;
     } else if (field.key() != "get") {
       return unknown(field.key());
     }
@@ -282,19 +285,16 @@ class TransactionParser {
     std::optional<std::string_view> key;
     std::optional<std::string_view> value;
     const bool put = operation.kind == kv::Operation::Kind::kPut;
-    const bool add = operation.kind == kv::Operation::Kind::kAdd;
+    const bool max = operation.rule.is_max;
+    const bool add = operation.kind == kv::Operation::Kind::kAdd && !max;
     for (const auto& inner : field.value().get_object()) {
       if (take_bytes(inner, "key", key) || (put && take_bytes(inner, "value", value))) continue;
       if ((put || add) && inner.key() == "ttl") {
         take_ttl(inner.value(), operation);
       } else if (put && inner.key() == "keep_ttl") {
         take_flag(inner, operation.keeps_ttl);
-      } else if (add && !is_batch_ && inner.key() == "sum") {
-        bool wants_sum = true;
-        take_flag(inner, wants_sum);
-        operation.hides_sum = !wants_sum;
-      } else if (add && inner.key() == "by") {
-        take_by(inner.value(), operation);
+      } else if (const auto wrong = take_counter_field(inner, is_batch_, operation)) {
+        if (!wrong->empty()) fail(*wrong);
       } else {
         unknown(inner.key());
       }
@@ -302,6 +302,10 @@ class TransactionParser {
     if (!key) fail("has no \"key\"");
     if (put && !value) fail("has no \"value\"");
     if (add && !field.value().get_object().contains("by")) fail("has no \"by\"");
+    if (max && !field.value().get_object().contains("to")) fail("has no \"to\"");
+    if (const std::string_view fault = kv::fault_of_rule(operation); !fault.empty()) {
+      fail("is not valid: " + std::string(fault));
+    }
     operation.key = key.value_or("");
     operation.value = value.value_or("");
     check_key(operation.key);
@@ -327,14 +331,6 @@ class TransactionParser {
     check_key(write.key);
     out_.transaction.then.push_back(
         {kv::Operation::Kind::kPut, write.key, write.value.value_or("")});
-  }
-
-  void take_by(const json::value& value, kv::Operation& operation) {
-    std::optional<int64_t> by;
-    if (value.is_int64()) by = value.get_int64();
-    if (value.is_string()) by = kv::parse_counter(value.get_string());
-    if (!by) return fail("has a \"by\" that is not a signed 64-bit integer, such as \"-1\"");
-    operation.by = *by;
   }
 
   void take_ttl(const json::value& value, kv::Operation& operation) {

@@ -98,13 +98,40 @@ Exit run_put(Session& session, const Arguments& arguments) {
   return answer.exit;
 }
 
+/// Copies an argument or option, if it was given. False if it is no signed 64-bit integer.
+bool take_integer(const Arguments& arguments, std::string_view name, json::object& fields,
+                  std::string_view field) {
+  int64_t number = 0;
+  if (!arguments.has(name)) return true;
+  if (!absl::SimpleAtoi(arguments.text(name), &number)) return false;
+  fields[field] = std::to_string(number);
+  return true;
+}
+
+Exit refuse_integer(Session& session, std::string_view name) {
+  return session.refuse_usage(std::string(name) +
+                              " must be a signed 64-bit integer, such as 1 or -5");
+}
+
+Exit run_max(Session& session, const Arguments& arguments) {
+  json::object max{{"key_base64", encode_base64(arguments.text("KEY"))}};
+  if (!take_integer(arguments, "N", max, "to")) return refuse_integer(session, "N");
+  const std::string body = R"({"then":[{"max":)" + to_json(max) + "}]}";
+  const auto answer = write_once(session, client_api::run_transaction(session.group(), body));
+  if (answer) session.show("", json::object());
+  return answer.exit;
+}
+
 Exit run_add(Session& session, const Arguments& arguments) {
-  int64_t by = 0;
-  if (!absl::SimpleAtoi(arguments.text("N"), &by)) {
-    return session.refuse_usage("N must be a signed 64-bit integer, such as 1 or -5");
+  json::object add{{"key_base64", encode_base64(arguments.text("KEY"))}};
+  if (!take_integer(arguments, "N", add, "by")) return refuse_integer(session, "N");
+  if (!take_integer(arguments, "at-least", add, "at_least")) {
+    return refuse_integer(session, "--at-least");
   }
-  json::object add{{"key_base64", encode_base64(arguments.text("KEY"))},
-                   {"by", std::to_string(by)}};
+  if (!take_integer(arguments, "at-most", add, "at_most")) {
+    return refuse_integer(session, "--at-most");
+  }
+  if (arguments.has("delete-at-zero")) add["delete_at_zero"] = true;
   if (arguments.has("ttl")) add["ttl"] = parse_number(arguments.text("ttl")).value_or(0);
   const std::string body = R"({"then":[{"add":)" + to_json(add) + "}]}";
   const auto answer = write_once(session, client_api::run_transaction(session.group(), body));
@@ -222,7 +249,7 @@ Exit run_txn(Session& session, const Arguments& arguments) {
   // With an idempotency key, a transaction that only reads would go through the log.
   const bool may_write = text->find("\"put\"") != text->npos ||
                          text->find("\"delete\"") != text->npos ||
-                         text->find("\"add\"") != text->npos;
+                         text->find("\"add\"") != text->npos || text->find("\"max\"") != text->npos;
   auto call = client_api::run_transaction(session.group(), std::move(*text));
   const auto answer =
       may_write ? write_once(session, std::move(call)) : session.call(std::move(call));
@@ -412,8 +439,19 @@ std::vector<Command> key_commands() {
       {"add",
        "Adds a number to a counter, and prints the sum.",
        {{"KEY", "the key; a missing key counts as 0"}, {"N", "the number, which may be negative"}},
-       {{"ttl", "SECONDS", "if the key is created, it is removed after this time"}},
+       {{"ttl", "SECONDS", "if the key is created, it is removed after this time"},
+        {"at-least", "NUMBER", "refuse to lower the counter below this number"},
+        {"at-most", "NUMBER", "refuse to raise the counter above this number"},
+        {"delete-at-zero", "", "delete the key if the sum is 0"}},
        run_add,
+       kShowsGroup,
+       {excludes("ttl", {"delete-at-zero"}, "a counter ends either at a time or at 0")}},
+      {"max",
+       "Raises a counter to a number, unless it is higher already.",
+       {{"KEY", "the key, which is created if it is missing"},
+        {"N", "the number, which may be negative"}},
+       {},
+       run_max,
        kShowsGroup},
       {"del",
        "Deletes a key, or all keys with a prefix.",

@@ -249,6 +249,7 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   const bool is_unknown = problem.outcome == "unknown";
   if (is_write && is_unknown) text += kUnknownOutcomeAdvice;
   complain(text + " (" + code + ", " + response.endpoint + ")");
+  if (client::problem_code(response) == "out_of_bounds") return Exit::kPrecondition;
   return is_unknown ? Exit::kUnknown : exit_of(response.status);
 }
 

@@ -23,7 +23,7 @@ constexpr int64_t kAvoidMaxNs = 600 * env::kSecond;
 bool holds_for_all_attempts(const Refusal& refusal, bool was_not_applied) {
   return refusal.status / 100 == 2 || (refusal.status == 412 && was_not_applied) ||
          refusal.code == "response_expired" || refusal.code == "not_a_number" ||
-         refusal.code == "overflow";
+         refusal.code == "overflow" || refusal.code == "out_of_bounds";
 }
 
 int64_t retry_after_ns(std::string_view text) {

@@ -33,11 +33,11 @@ service::Error idempotency_key_expired_error() {
 }
 
 service::Error operation_error(const kv::OperationFailure& failure) {
-  const bool is_missing = failure.cause == kv::OperationFailure::Cause::kMissingKey;
-  return {is_missing ? StatusCode::kNotFound : StatusCode::kInvalidArgument,
-          failure.message(),
-          {},
-          failure.reason()};
+  using enum kv::OperationFailure::Cause;
+  const StatusCode code = failure.cause == kMissingKey    ? StatusCode::kNotFound
+                          : failure.cause == kOutOfBounds ? StatusCode::kConflict
+                                                          : StatusCode::kInvalidArgument;
+  return {code, failure.message(), {}, failure.reason()};
 }
 
 SharedBytes transaction_command(const kv::Transaction& transaction, uint32_t cluster_version) {

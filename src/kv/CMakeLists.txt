@@ -8,7 +8,7 @@ mr_module(kv
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
          pins/change_marks.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
-         txn/claim.h txn/part_read.h txn/span_cover.h fence_command.h write_fences.h
+         txn/claim.h txn/part_read.h txn/shared_adds.h txn/span_cover.h fence_command.h write_fences.h
          transaction_rules.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
@@ -24,7 +24,7 @@ mr_module(kv
           memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
           rocks/rocks_idempotency.cc rocks/token_hashes.cc rocks/token_table.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
-          txn/claim.cc txn/lock_conflicts.cc txn/part_read.cc txn/span_cover.cc
+          txn/claim.cc txn/lock_conflicts.cc txn/part_read.cc txn/shared_adds.cc txn/span_cover.cc
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc pins/merge_limits.cc
           pins/snapshot_limits.cc
@@ -76,7 +76,8 @@ mr_test(kv_threads_test SOURCES rocks/own_threads_test.cc DEPS mr_kv multiraft::
 mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
-  counter_test.cc txn/scan_backup_test.cc txn/shared_locks_test.cc DEPS mr_kv_testing)
+  counter_test.cc txn/scan_backup_test.cc txn/shared_locks_test.cc
+  txn/shared_adds_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_fences_test SOURCES write_fences_test.cc DEPS mr_kv_testing)
 

@@ -274,20 +274,21 @@ Status compute_adds(const std::vector<Operation>& operations, TransactionReads& 
                     Outcome& outcome) {
   if (std::ranges::count(operations, Operation::Kind::kAdd, &Operation::kind) == 0)
     return Status::ok();
-  absl::flat_hash_map<std::string_view, std::string_view> written;
+  absl::flat_hash_map<std::string_view, std::optional<std::string_view>> written;
   for (size_t i = 0; i < operations.size(); ++i) {
     const Operation& operation = operations[i];
     if (operation.kind == Operation::Kind::kPut) written[operation.key] = operation.value;
-    if (operation.kind == Operation::Kind::kDelete) written[operation.key] = kMissingCounter;
+    if (operation.kind == Operation::Kind::kDelete) written[operation.key].reset();
     if (operation.kind != Operation::Kind::kAdd) continue;
-    const auto [counter, is_first_write] = written.try_emplace(operation.key, kMissingCounter);
+    const auto [counter, is_first_write] = written.try_emplace(operation.key);
     if (is_first_write) {
       const Result<Present> present = reads.look_for(operation);
       if (!present) return present.status();
       if (*present) counter->second = (*present)->value;
     }
-    outcome.results[i] = add_to(counter->second, operation.by, outcome.revision);
+    outcome.results[i] = add_to(counter->second, operation, outcome.revision);
     counter->second = outcome.results[i].value.view();
+    if (deletes_counter(operation, outcome.results[i])) counter->second.reset();
   }
   return Status::ok();
 }
@@ -347,11 +348,15 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
       reads.forget(operation.key);
       break;
     case Operation::Kind::kAdd:
-      put_until(
-          operation.key, result.value.view(),
-          *present ? (*present)->expires_at : expiry_after(command_.time, operation.ttl_seconds));
+      if (!deletes_counter(operation, result)) {
+        put_until(
+            operation.key, result.value.view(),
+            *present ? (*present)->expires_at : expiry_after(command_.time, operation.ttl_seconds));
+      } else if (*present) {
+        erase(operation.key, **present, reads.value_bytes(operation.key));
+      }
       reads.forget(operation.key);
-      if (operation.hides_sum) result = hidden_sum();
+      if (operation.hides_sum) result = hidden_sum(operation);
       break;
     case Operation::Kind::kGet:
       result = result_of_get(*present);

@@ -1,7 +1,6 @@
 #include "kv/command.h"
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <functional>
 #include <iterator>
@@ -26,7 +25,7 @@ namespace {
 static_assert(limits::kKeyBytesMax <= std::numeric_limits<uint16_t>::max());
 static_assert(limits::kIdempotencyKeyBytesMax <= std::numeric_limits<uint8_t>::max());
 /// Size of one operation or comparison in a transaction, without key and value.
-constexpr size_t kItemBytesMax = 1 + 2 + 4 + 8;
+constexpr size_t kItemBytesMax = 1 + 2 + 4 + 8 + 17;
 static_assert(limits::kTransactionItemsMax * kItemBytesMax + 1'024 < 64 * limits::kKiB);
 
 /// Writes a command into a buffer that is large enough. Without a buffer it only counts the bytes.
@@ -135,6 +134,7 @@ bool is_add_hiding_sum(const Operation& operation) {
 
 void encode(const Operation& operation, Writer& out) {
   out.u8(is_put_keeping_ttl(operation)  ? kPutKeepingTtl
+         : operation.has_rule()         ? kAddWithRule
          : is_add_hiding_sum(operation) ? kAddHidingSum
                                         : static_cast<uint8_t>(operation.kind));
   out.u16(operation.key.size());
@@ -142,6 +142,14 @@ void encode(const Operation& operation, Writer& out) {
   if (operation.kind == Operation::Kind::kAdd) {
     out.u32(operation.ttl_seconds);
     out.u64(static_cast<uint64_t>(operation.by));
+  }
+  if (operation.has_rule()) {
+    const CounterRule& rule = operation.rule;
+    out.u8(static_cast<uint8_t>((operation.hides_sum ? kHidesSum : 0) |
+                                (rule.deletes_at_zero ? kDeletesAtZero : 0) |
+                                (rule.is_max ? kIsMax : 0)));
+    out.u64(static_cast<uint64_t>(rule.at_least));
+    out.u64(static_cast<uint64_t>(rule.at_most));
   }
   if (operation.kind != Operation::Kind::kPut) return;
   out.u32(operation.ttl_seconds);
@@ -173,20 +181,14 @@ auto ask_transaction(std::string_view payload, const Ask& ask) {
 
 }  // namespace
 
-std::string_view result_code_name(uint64_t code) {
-  static constexpr auto kNames = std::to_array<std::string_view>(
-      {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
-       "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
-       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING", "WRITE_FENCED"});
-  static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
-  return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
-}
-
 bool has_ttl(const Transaction& transaction) {
   return any_operation(transaction, [](const Operation& o) { return o.ttl_seconds > 0; });
 }
 
 CommandKind variant_of(const Transaction& transaction) {
+  if (any_operation(transaction, [](const Operation& o) { return o.has_rule(); })) {
+    return kStrictSharingTransaction;
+  }
   const bool shares = any_operation(transaction, is_add_hiding_sum);
   if (any_operation(transaction, [](const Operation& o) { return o.is_strict; })) {
     return shares ? kStrictSharingTransaction : kStrictTransaction;

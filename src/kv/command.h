@@ -124,6 +124,15 @@ inline std::string_view closed_end(std::string_view end) {
 /// An empty `start` or `end` is replaced, so that the spans of transactions always have two bounds.
 Compare count_compare(std::string_view start, std::string_view end, uint64_t count);
 
+/// How an add differs from a plain one. Anything but the default needs cluster version 7.
+struct CounterRule {
+  int64_t at_least = INT64_MIN;  ///< An add of a negative number fails if its sum is lower.
+  int64_t at_most = INT64_MAX;   ///< An add of a positive number fails if its sum is higher.
+  bool deletes_at_zero = false;  ///< A sum of 0 deletes the key.
+  bool is_max = false;           ///< The counter becomes the higher of its value and Operation::by.
+  friend bool operator==(const CounterRule&, const CounterRule&) = default;
+};
+
 struct Operation {
   enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4 };
   Kind kind = Kind::kGet;
@@ -138,7 +147,9 @@ struct Operation {
   /// For a put that only_keeps_ttl(): see must_find_key() in counter.h. Either all such puts of a
   /// transaction are strict or none is, because the kind of the command records it.
   bool is_strict = false;
+  CounterRule rule{};  ///< For kAdd.
 
+  bool has_rule() const { return rule != CounterRule(); }
   bool only_keeps_ttl() const { return kind == Kind::kPut && keeps_ttl && ttl_seconds == 0; }
   /// True if the operation does not need the key's row.
   bool is_blind() const { return kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl; }
@@ -268,8 +279,10 @@ constexpr bool valid_token(std::string_view token) {
   return token.size() <= limits::kIdempotencyKeyBytesMax;
 }
 constexpr bool valid_ttl(uint32_t seconds) { return seconds <= limits::kTtlSecondsMax; }
-/// Checks keys, values, times to live, counts, kTransactionItemsMax and kTransactionBytesMax.
-/// kInvalidArgument names the first limit that is exceeded.
+/// Why the rule of this operation is not valid; empty if it is.
+std::string_view fault_of_rule(const Operation& operation);
+/// Checks keys, values, times to live, rules, counts, kTransactionItemsMax and
+/// kTransactionBytesMax. kInvalidArgument names the first limit that is exceeded.
 Status check_limits(const Transaction& transaction);
 
 /// The encoders require input that passed the checks above. Each makes one allocation and copies
@@ -308,7 +321,7 @@ bool is_load(std::string_view payload);
 bool is_extended(std::string_view payload);
 /// True for an extended one that also needs Feature::kSharedLocks.
 bool is_sharing(std::string_view payload);
-/// True for a transaction or a step that needs Feature::kStrictPuts.
+/// True for a transaction or a step that needs Feature::kStrictPuts, or has a CounterRule.
 bool is_strict(std::string_view payload);
 /// True for one that is not extended, and contains an add.
 bool has_add(std::string_view payload);

@@ -35,13 +35,24 @@ bool decode_compare(ByteReader& in, Compare& out) {
          kind <= static_cast<uint8_t>(Compare::Kind::kCount);
 }
 
+bool decode_rule(ByteReader& in, Operation& add) {
+  const uint8_t flags = in.u8();
+  add.hides_sum = (flags & kHidesSum) != 0;
+  add.rule = {.at_least = static_cast<int64_t>(in.u64()),
+              .at_most = static_cast<int64_t>(in.u64()),
+              .deletes_at_zero = (flags & kDeletesAtZero) != 0,
+              .is_max = (flags & kIsMax) != 0};
+  return flags <= (kHidesSum | kDeletesAtZero | kIsMax) && add.has_rule() &&
+         fault_of_rule(add).empty();
+}
+
 bool decode_operation(ByteReader& in, Operation& out) {
   const uint8_t kind = in.u8();
   out.keeps_ttl = kind == kPutKeepingTtl;
   out.hides_sum = kind == kAddHidingSum;
-  out.kind = out.keeps_ttl   ? Operation::Kind::kPut
-             : out.hides_sum ? Operation::Kind::kAdd
-                             : static_cast<Operation::Kind>(kind);
+  out.kind = out.keeps_ttl                           ? Operation::Kind::kPut
+             : out.hides_sum || kind == kAddWithRule ? Operation::Kind::kAdd
+                                                     : static_cast<Operation::Kind>(kind);
   out.key = in.bytes(in.u16());
   if (out.kind == Operation::Kind::kPut) {
     out.ttl_seconds = in.u32();
@@ -50,8 +61,9 @@ bool decode_operation(ByteReader& in, Operation& out) {
     out.ttl_seconds = in.u32();
     out.by = static_cast<int64_t>(in.u64());
   }
+  if (kind == kAddWithRule && !decode_rule(in, out)) return false;
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= kAddHidingSum;
+         kind <= kAddWithRule;
 }
 
 /// Decodes the fields of commands that begin with flags and the size of a token.

@@ -31,7 +31,7 @@ inline constexpr CommandKind kExtendedStep{37};
 // The same for cluster version 6. These may contain all of the above.
 inline constexpr CommandKind kSharingTransaction{44};
 inline constexpr CommandKind kSharingStep{45};
-// The same for cluster version 7: kinds 36, 44 and 45 with Operation::is_strict.
+// The same for cluster version 7: kinds 36, 44 and 45 with Operation::is_strict or a CounterRule.
 inline constexpr CommandKind kStrictTransaction{49};
 inline constexpr CommandKind kStrictSharingTransaction{50};
 inline constexpr CommandKind kStrictStep{51};
@@ -39,6 +39,12 @@ inline constexpr CommandKind kStrictStep{51};
 inline constexpr uint8_t kPutKeepingTtl = 5;
 /// Takes the place of Operation::Kind::kAdd if the add hides its sum.
 inline constexpr uint8_t kAddHidingSum = 6;
+/// Takes the place of both if the add has a CounterRule.
+inline constexpr uint8_t kAddWithRule = 7;
+// Its flags.
+inline constexpr uint8_t kHidesSum = 1;
+inline constexpr uint8_t kDeletesAtZero = 2;
+inline constexpr uint8_t kIsMax = 4;
 
 // The kinds that came with Feature::kRanges.
 inline constexpr CommandKind kFirstRangeKind = CommandKind::kClaim;

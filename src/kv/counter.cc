@@ -14,16 +14,33 @@ std::optional<int64_t> parse_counter(std::string_view text) {
   return number;
 }
 
-// A failed add has no value, and its `found` says whether the key holds a counter.
-OperationResult add_to(std::string_view counter, int64_t by, Revision revision) {
-  const std::optional<int64_t> number = parse_counter(counter);
-  int64_t sum = 0;
-  if (!number || __builtin_add_overflow(*number, by, &sum)) {
-    return {.kind = Operation::Kind::kAdd, .found = number.has_value()};
+// A failed add has no value. Its `found` says whether the key holds a counter, and it has an expiry
+// time if it would cross a bound.
+OperationResult add_to(std::optional<std::string_view> counter, const Operation& add,
+                       Revision revision) {
+  const CounterRule& rule = add.rule;
+  const std::optional<int64_t> number =
+      counter ? parse_counter(*counter) : std::optional<int64_t>(rule.is_max ? INT64_MIN : 0);
+  if (!number) return {.kind = Operation::Kind::kAdd};
+  int64_t sum = std::max(*number, add.by);
+  if (!rule.is_max) {
+    const bool overflows = __builtin_add_overflow(*number, add.by, &sum);
+    const bool crosses_bound =
+        add.by > 0 ? rule.at_most != INT64_MAX && (overflows || sum > rule.at_most)
+                   : add.by < 0 && rule.at_least != INT64_MIN && (overflows || sum < rule.at_least);
+    if (overflows || crosses_bound) {
+      return {.kind = Operation::Kind::kAdd,
+              .found = true,
+              .expires_at = WallTime(crosses_bound ? 1 : 0)};
+    }
   }
   return {.kind = Operation::Kind::kAdd,
           .revision = revision,
           .value = SharedBytes::copy_of(std::to_string(sum))};
+}
+
+bool deletes_counter(const Operation& add, const OperationResult& sum) {
+  return add.rule.deletes_at_zero && sum.value.view() == "0";
 }
 
 bool is_failure(const OperationResult& result) {
@@ -48,8 +65,9 @@ bool must_find_key(const Transaction& transaction, const Operation& operation) {
 // The result of a successful put has no expiry time.
 OperationResult missing_key() { return {.kind = Operation::Kind::kPut, .expires_at = WallTime(1)}; }
 
-OperationResult hidden_sum() {
-  return {.kind = Operation::Kind::kAdd, .value = SharedBytes::copy_of(kMissingCounter)};
+OperationResult hidden_sum(const Operation& add) {
+  return {
+      .kind = Operation::Kind::kAdd, .found = add.rule.is_max, .value = SharedBytes::copy_of("0")};
 }
 
 bool is_hidden_sum(const OperationResult& result) {
@@ -58,6 +76,7 @@ bool is_hidden_sum(const OperationResult& result) {
 
 std::string_view OperationFailure::reason() const {
   if (cause == Cause::kMissingKey) return "precondition_failed";
+  if (cause == Cause::kOutOfBounds) return "out_of_bounds";
   return cause == Cause::kOverflow ? "overflow" : "not_a_number";
 }
 
@@ -66,6 +85,10 @@ std::string OperationFailure::message() const {
     return "cannot keep the time to live in operation " + std::to_string(position + 1) +
            ": the key does not exist or has expired, so nothing was changed; to create the key in "
            "that case, also give the put a ttl";
+  }
+  if (cause == Cause::kOutOfBounds) {
+    return "cannot add in operation " + std::to_string(position + 1) +
+           ": the sum would be above its at_most or below its at_least, so nothing was changed";
   }
   return "cannot add in operation " + std::to_string(position + 1) + ": " +
          (cause == Cause::kOverflow
@@ -90,6 +113,7 @@ std::optional<OperationFailure> operation_failure_of(const Outcome& outcome) {
   const OperationResult& failed = outcome.results.front();
   if (failed.kind == Operation::Kind::kPut)
     return OperationFailure{failed.revision.value, kMissingKey};
+  if (failed.expires_at) return OperationFailure{failed.revision.value, kOutOfBounds};
   return OperationFailure{failed.revision.value, failed.found ? kOverflow : kNotANumber};
 }
 

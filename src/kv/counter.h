@@ -16,17 +16,19 @@ namespace multiraft::kv {
 /// Accepts an optional minus sign and decimal digits, 20 bytes at most.
 std::optional<int64_t> parse_counter(std::string_view text);
 
-/// The value of a key that does not exist, as an add sees it.
-inline constexpr std::string_view kMissingCounter = "0";
-
-/// The result of adding `by` to the value `counter`. It has the sum, unless is_failure().
-OperationResult add_to(std::string_view counter, int64_t by, Revision revision);
+/// The result of `add` for this value, or for a missing key. It has the sum, unless is_failure().
+OperationResult add_to(std::optional<std::string_view> counter, const Operation& add,
+                       Revision revision);
+/// True if the key does not exist after a successful add with this result.
+bool deletes_counter(const Operation& add, const OperationResult& sum);
 /// True for the result of a failed add, and for missing_key().
 bool is_failure(const OperationResult& result);
 /// The result of an add with Operation::hides_sum, unless it fails. It has no revision, because
 /// the add may be applied after the response.
-OperationResult hidden_sum();
+OperationResult hidden_sum(const Operation& add);
 bool is_hidden_sum(const OperationResult& result);
+/// For a hidden sum: true if its operation has CounterRule::is_max.
+inline bool is_of_max(const OperationResult& result) { return result.found; }
 
 /// True if `operation`, an element of one of the transaction's branches, fails unless its key is
 /// stored. That holds for a strict put, which would otherwise turn a key that has just expired into
@@ -37,11 +39,11 @@ bool must_find_key(const Transaction& transaction, const Operation& operation);
 OperationResult missing_key();
 
 struct OperationFailure {
-  enum class Cause : uint8_t { kNotANumber, kOverflow, kMissingKey };
+  enum class Cause : uint8_t { kNotANumber, kOverflow, kOutOfBounds, kMissingKey };
   size_t position = 0;  ///< Among the operations of the branch that was taken.
   Cause cause = Cause::kNotANumber;
 
-  /// "not_a_number", "overflow" or "precondition_failed".
+  /// "not_a_number", "overflow", "out_of_bounds" or "precondition_failed".
   std::string_view reason() const;
   std::string message() const;
 };

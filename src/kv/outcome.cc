@@ -1,5 +1,6 @@
 #include "kv/outcome.h"
 
+#include <array>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,15 @@ bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
 }
 
 }  // namespace
+
+std::string_view result_code_name(uint64_t code) {
+  static constexpr auto kNames = std::to_array<std::string_view>(
+      {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
+       "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
+       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING", "WRITE_FENCED"});
+  static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
+  return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
+}
 
 ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   const auto code = static_cast<uint64_t>(outcome.code);

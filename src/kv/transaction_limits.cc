@@ -47,6 +47,19 @@ Compare count_compare(std::string_view start, std::string_view end, uint64_t cou
           .count = static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX))};
 }
 
+std::string_view fault_of_rule(const Operation& operation) {
+  const CounterRule& rule = operation.rule;
+  if (!operation.has_rule()) return {};
+  if (operation.kind != Operation::Kind::kAdd) return "only an add can have bounds or delete at 0";
+  if (rule.at_least > rule.at_most) return "an add's at_least must not be above its at_most";
+  if (rule.deletes_at_zero && operation.ttl_seconds > 0) {
+    return "an add cannot have both delete_at_zero and a ttl";
+  }
+  const bool is_plain_max =
+      rule == CounterRule{.is_max = true} && operation.hides_sum && operation.ttl_seconds == 0;
+  return rule.is_max && !is_plain_max ? "a max takes only a key and a number" : "";
+}
+
 Status check_limits(const Transaction& transaction) {
   const auto refuse = [](std::string what) {
     return Status(StatusCode::kInvalidArgument, std::move(what));
@@ -87,6 +100,9 @@ Status check_limits(const Transaction& transaction) {
     for (const Operation& operation : *branch) {
       MR_RETURN_IF_ERROR(add(operation.key, operation.value));
       if (!valid_ttl(operation.ttl_seconds)) return refuse("a ttl of more than 31536000 seconds");
+      if (const std::string_view fault = fault_of_rule(operation); !fault.empty()) {
+        return refuse(std::string(fault));
+      }
     }
   }
   if (bytes.is_too_large()) {

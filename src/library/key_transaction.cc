@@ -30,20 +30,33 @@ kv::Compare compare_of(const KeyCondition& condition) {
 
 }  // namespace
 
+kv::Operation operation_of(const KeyOperation& given) {
+  using Kind = kv::Operation::Kind;
+  kv::Operation operation{.kind = Kind::kAdd,
+                          .key = given.key,
+                          .rule = {.at_least = given.rules.at_least.value_or(INT64_MIN),
+                                   .at_most = given.rules.at_most.value_or(INT64_MAX),
+                                   .deletes_at_zero = given.rules.delete_at_zero,
+                                   .is_max = given.kind == KeyOperation::Kind::kMax}};
+  if (given.kind == KeyOperation::Kind::kGet || given.kind == KeyOperation::Kind::kErase) {
+    operation.kind = given.kind == KeyOperation::Kind::kGet ? Kind::kGet : Kind::kDelete;
+    return operation;
+  }
+  operation.ttl_seconds = given.ttl_seconds;
+  if (given.kind == KeyOperation::Kind::kPut) {
+    operation.kind = Kind::kPut;
+    operation.value = given.value;
+    operation.keeps_ttl = given.keep_ttl;
+  } else {
+    operation.by = given.by;
+    operation.hides_sum = given.omits_sum || operation.rule.is_max;
+  }
+  return operation;
+}
+
 std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given) {
   std::vector<kv::Operation> operations;
-  for (const KeyOperation& each : given) {
-    if (each.kind == KeyOperation::Kind::kPut) {
-      operations.push_back({kv::Operation::Kind::kPut, each.key, each.value, each.ttl_seconds});
-      operations.back().keeps_ttl = each.keep_ttl;
-    } else if (each.kind == KeyOperation::Kind::kAdd) {
-      operations.push_back({kv::Operation::Kind::kAdd, each.key, {}, each.ttl_seconds, each.by});
-    } else {
-      const bool reads = each.kind == KeyOperation::Kind::kGet;
-      operations.push_back(
-          {reads ? kv::Operation::Kind::kGet : kv::Operation::Kind::kDelete, each.key});
-    }
-  }
+  for (const KeyOperation& each : given) operations.push_back(operation_of(each));
   return operations;
 }
 

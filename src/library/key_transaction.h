@@ -16,7 +16,8 @@
 
 namespace multiraft::library {
 
-/// The results refer to the strings of the argument.
+/// Their results refer to the strings of the argument.
+kv::Operation operation_of(const KeyOperation& given);
 std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given);
 kv::Transaction transaction_of(const KeyTransaction& given);
 /// Lets the adds of `then` commute with others.

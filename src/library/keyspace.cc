@@ -192,12 +192,17 @@ Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& option
   return outcome->code == kv::ResultCode::kApplied;
 }
 
-Result<int64_t> Keyspace::add(std::string_view key, int64_t by, const KeyWriteOptions& options) {
+Result<int64_t> Keyspace::add(std::string_view key, int64_t by, const KeyWriteOptions& options,
+                              const CounterRules& rules) {
   const auto result =
-      library::transact_one(*this, KeyOperation::add(std::string(key), by), options);
+      library::transact_one(*this, KeyOperation::add(std::string(key), by, rules), options);
   if (!result) return result.status();
   if (const auto sum = kv::parse_counter(result->value)) return *sum;
   return Status(StatusCode::kUnknownOutcome, "the response to an add contains no sum");
+}
+
+Status Keyspace::max(std::string_view key, int64_t to, const KeyWriteOptions& options) {
+  return library::transact_one(*this, KeyOperation::max(std::string(key), to), options).status();
 }
 
 Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {

@@ -31,9 +31,15 @@ Status too_many_items() {
           "together: give its scans a limit, or divide the work"};
 }
 
-bool depends_on_old_item(const KeyOperation& write) {
-  return write.kind == Kind::kAdd || write.keep_ttl;
+bool changes_counter(const KeyOperation& write) {
+  return write.kind == Kind::kAdd || write.kind == Kind::kMax;
 }
+
+bool depends_on_old_item(const KeyOperation& write) {
+  return changes_counter(write) || write.keep_ttl;
+}
+
+bool has_bound(const KeyOperation& write) { return write.rules.at_least || write.rules.at_most; }
 
 /// The same keys, between bounds that a count accepts. It is empty if no key fits into `span`.
 KeySpan closed(KeySpan span) {
@@ -55,12 +61,20 @@ Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
   KeyValue next{write.key, keys_only ? std::string() : write.value};
   if (write.ttl_seconds != 0) next.ttl_seconds = write.ttl_seconds;
   if (item && depends_on_old_item(write)) next.ttl_seconds = item->ttl_seconds;
-  if (write.kind == Kind::kAdd && !keys_only) {
-    const kv::OperationResult sum =
-        kv::add_to(item ? item->value : kv::kMissingCounter, write.by, kv::Revision(1));
+  if (changes_counter(write) && !keys_only) {
+    const kv::Operation add = operation_of(write);
+    const kv::OperationResult sum = kv::add_to(
+        item ? std::optional<std::string_view>(item->value) : std::nullopt, add, kv::Revision(1));
+    if (kv::is_failure(sum) && sum.expires_at) {
+      return {StatusCode::kConflict, "an add of the transaction would cross its bound"};
+    }
     if (kv::is_failure(sum)) {
       return {StatusCode::kInvalidArgument,
               "the transaction adds to a value that is not a counter, or the sum overflows"};
+    }
+    if (kv::deletes_counter(add, sum)) {
+      item.reset();
+      return Status::ok();
     }
     next.value = sum.value.view();
   }
@@ -102,9 +116,15 @@ class Run final : public OptimisticTransaction {
     if (options.limit == 0) {
       return Status(StatusCode::kInvalidArgument, "the limit of a scan must be at least 1");
     }
+    TransactionScanOptions needed = options;
+    KeySpan rest = closed(span);
+    if (rest.start < rest.end && may_delete_at_zero(rest)) needed.keys_only = false;
     std::vector<KeyValue> items;
-    for (KeySpan rest = closed(span); rest.start < rest.end && items.size() < options.limit;) {
-      MR_RETURN_IF_ERROR(scan_page(options, rest, items));
+    while (rest.start < rest.end && items.size() < options.limit) {
+      MR_RETURN_IF_ERROR(scan_page(needed, rest, items));
+    }
+    if (needed.keys_only != options.keys_only) {
+      for (KeyValue& item : items) item.value.clear();
     }
     return items;
   }
@@ -156,9 +176,10 @@ class Run final : public OptimisticTransaction {
 
   void write(KeyOperation operation) override {
     Usage::Key& use = usage_.keys[operation.key];
-    (operation.kind == Kind::kAdd ? use.is_added_to : use.is_written) = true;
+    (changes_counter(operation) ? use.is_added_to : use.is_written) = true;
     std::vector<KeyOperation>& own = writes_[operation.key];
-    if (!depends_on_old_item(operation)) own.clear();
+    // A bound is a condition of the commit, even if the key is overwritten afterwards.
+    if (!depends_on_old_item(operation) && std::ranges::none_of(own, has_bound)) own.clear();
     own.push_back(std::move(operation));
   }
 
@@ -171,6 +192,15 @@ class Run final : public OptimisticTransaction {
       auto end() const { return last; }
     };
     return Between{writes_.lower_bound(span.start), writes_.lower_bound(span.end)};
+  }
+
+  /// Only its value tells whether such a key still exists.
+  bool may_delete_at_zero(const KeySpan& span) const {
+    const auto deletes = [](const KeyOperation& write) { return write.rules.delete_at_zero; };
+    for (const auto& [key, own] : writes_in(span)) {
+      if (std::ranges::any_of(own, deletes)) return true;
+    }
+    return false;
   }
 
   Status apply_writes(const std::string& key, bool keys_only, Item& item) const {
@@ -348,8 +378,15 @@ void OptimisticTransaction::erase(std::string_view key) {
   write(KeyOperation::erase(std::string(key)));
 }
 
-void OptimisticTransaction::add(std::string_view key, int64_t by, uint32_t ttl_seconds) {
-  write({KeyOperation::Kind::kAdd, std::string(key), {}, ttl_seconds, by});
+void OptimisticTransaction::add(std::string_view key, int64_t by, uint32_t ttl_seconds,
+                                const CounterRules& rules) {
+  KeyOperation add = KeyOperation::add(std::string(key), by, rules);
+  add.ttl_seconds = ttl_seconds;
+  write(std::move(add));
+}
+
+void OptimisticTransaction::max(std::string_view key, int64_t to) {
+  write(KeyOperation::max(std::string(key), to));
 }
 
 Status run_transaction(Keyspace& keys, const library::Function& function,

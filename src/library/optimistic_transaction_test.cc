@@ -88,6 +88,40 @@ TEST_F(TransactionTest, CountAndGetMany_WorkAcrossRanges) {
   EXPECT_EQ(value_of(keys_.count(KeySpan::with_prefix("d").from("d0"))), 0U);
 }
 
+TEST_F(TransactionTest, Bound_FailsTheCommitAcrossRanges_AlsoIfItsKeyIsOverwritten) {
+  const auto create = [&](const char* file, bool resets) {
+    return run_transaction(keys_, [&](Txn& txn) {
+      txn.put(file, "x");
+      txn.add("quota", 1, 0, {.at_most = 2});
+      if (resets) txn.put("quota", "0");
+      return Status::ok();
+    });
+  };
+  EXPECT_TRUE(create("f1", false));
+  EXPECT_EQ(value_of(keys_.add("quota", 1, {}, {.at_most = 2})), 2);
+  EXPECT_EQ(create("f2", false).code(), StatusCode::kConflict);
+  EXPECT_EQ(create("f2", true).code(), StatusCode::kConflict);
+  EXPECT_EQ(text_of(value_of(keys_.scan({"f", "g"})).items), "f1x ");
+  EXPECT_EQ(item_of(keys_.get("quota")).value, "2");
+  EXPECT_EQ(keys_.add("quota", 1, {.ttl_seconds = 1}, {.delete_at_zero = true}).status().code(),
+            StatusCode::kInvalidArgument);
+}
+
+TEST_F(TransactionTest, MaxAndDeletionAtZero_AreSeenByTheirOwnRun) {
+  ASSERT_TRUE(keys_.max("c", -7));
+  ASSERT_TRUE(run_transaction(keys_, [](Txn& txn) {
+    txn.add("b", -1, 0, {.delete_at_zero = true});
+    txn.add("d", 1, 0, {.delete_at_zero = true});
+    txn.max("c", -9);
+    txn.max("p", 5);
+    EXPECT_EQ(text_of(txn.scan({"a", "x"}, {.limit = 2, .keys_only = true})), "c d ");
+    EXPECT_EQ(text_of(txn.scan({"a", "x"})), "c-7 d2 p5 r1 ");
+    return Status::ok();
+  }));
+  EXPECT_EQ(text_of(value_of(keys_.scan({"a", "m"})).items), "c-7 d2 ");
+  EXPECT_EQ(item_of(keys_.get("p")).value, "5");
+}
+
 TEST_F(TransactionTest, TimeToLive_IsReadAndKept) {
   ASSERT_TRUE(keys_.put("a", "1", {.ttl_seconds = kHour, .keep_ttl = true}));
   ASSERT_TRUE(keys_.put("a", "2", {.ttl_seconds = 1, .keep_ttl = true}));

@@ -66,6 +66,10 @@ struct AddResult {
   }
 };
 
+struct MaxResult {
+  static void fields(auto& /*io*/, auto& /*self*/) {}
+};
+
 struct DeleteResult {
   bool deleted = false;
 
@@ -93,12 +97,14 @@ struct OperationResult {
   static constexpr std::string_view kSchema = "OperationResult";
   std::optional<PutResult> put{};
   std::optional<AddResult<Storage>> add{};
+  std::optional<MaxResult> max{};
   std::optional<DeleteResult> deletion{};
   std::optional<GetResult<Storage>> get{};
 
   static void fields(auto& io, auto& self) {
     io(kObject, "put", self.put);
     io(kObject, "add", self.add);
+    io(kObject, "max", self.max);
     io(kObject, "delete", self.deletion);
     io(kObject, "get", self.get);
   }

@@ -35,6 +35,10 @@ responses::OperationResult<Borrowed> result_response(const kv::OperationResult& 
       break;
     }
     case kv::Operation::Kind::kAdd: {
+      if (kv::is_of_max(result)) {
+        out.max.emplace();
+        break;
+      }
       responses::AddResult<Borrowed>& add = out.add.emplace();
       if (kv::is_hidden_sum(result)) break;
       add.value.emplace(result.value);

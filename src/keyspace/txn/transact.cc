@@ -5,6 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
+#include "base/upgrade_advice.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/coordinator.h"
@@ -73,10 +75,18 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   if (allowed.reservation != 0 && (!transaction.writes() || !can_read_parts(*ranges_))) {
     allowed.reservation = 0;
   }
+  const uint32_t version = ranges_->peers.cluster_version();
+  SharedBytes command = transaction_command(transaction, version);
+  // A coordinator would mistake the refusal of its steps for an upgrade that is about to end.
+  if (kv::is_strict(command) && !has_feature(version, Feature::kStrictPuts)) {
+    return done({{service::Error{StatusCode::kUnsupported,
+                                 "at_most, at_least, delete_at_zero and max need cluster version "
+                                 "7, and the cluster is at " +
+                                     std::to_string(version) + MR_UPGRADE_ADVICE}}});
+  }
   RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
     done(reply_as<service::WriteAnswer>(std::move(reply)));
   };
-  SharedBytes command = transaction_command(transaction, ranges_->peers.cluster_version());
   RangeRequest request = transaction_request(transaction, command);
   // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
   if (request.lowest_key == request.highest_key || ranges_->options.transactions == nullptr) {

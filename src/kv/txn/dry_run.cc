@@ -4,6 +4,7 @@
 
 #include "kv/applier.h"
 #include "kv/counter.h"
+#include "kv/txn/shared_refusal.h"
 
 namespace multiraft::kv {
 
@@ -64,10 +65,7 @@ Outcome DryRun::take_outcome() {
 Status DryRun::run_operation(const Operation& operation, size_t branch) {
   if (reads_.is_too_large()) return Status::ok();
   Effect& effect = effects_[operation.key][branch];
-  if (shared_counters_.contains(operation.key)) {
-    add_later(operation, effect);
-    return Status::ok();
-  }
+  if (shared_counters_.contains(operation.key)) return add_later(operation, effect);
   const bool is_put = operation.kind == Operation::Kind::kPut;
   Result<std::optional<StoredValue>> before = std::optional<StoredValue>();
   if (!is_put || operation.keeps_ttl) {
@@ -81,6 +79,8 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
   if (effect.kind == Effect::Kind::kPut) {
     now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
   }
+  // Deleting a key that is not stored only cancels an earlier put of the same branch.
+  const Effect deletion = *before ? Effect{Effect::Kind::kDelete, (*before)->expires_at} : Effect();
   if (!now && must_find_key(step_.part, operation)) {
     outcome_.results.push_back(missing_key());
   } else if (is_put) {
@@ -90,37 +90,56 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
               operation.value};
     outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision});
   } else if (operation.kind == Operation::Kind::kAdd) {
-    add(operation, now, effect);
+    if (add(operation, now, effect)) effect = deletion;
   } else if (operation.kind == Operation::Kind::kGet) {
     if (now) reads_.count_answered(now->value.size());
     outcome_.results.push_back(result_of_get(now));
   } else {
     outcome_.results.push_back({.kind = operation.kind, .found = now.has_value()});
-    // Deleting a key that is not stored only cancels an earlier put of the same branch.
-    effect = *before ? Effect{Effect::Kind::kDelete, (*before)->expires_at} : Effect();
+    effect = deletion;
   }
   return Status::ok();
 }
 
 /// A failure does not refuse the lock, because the transaction may take the other branch.
-void DryRun::add(const Operation& operation, const std::optional<StoredValue>& now,
+bool DryRun::add(const Operation& operation, const std::optional<StoredValue>& now,
                  Effect& effect) {
   OperationResult& result = outcome_.results.emplace_back(
-      add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
-  if (is_failure(result)) return;
+      add_to(now ? std::optional(now->value) : std::nullopt, operation, outcome_.revision));
+  if (is_failure(result)) return false;
+  const bool deletes = deletes_counter(operation, result);
   effect = {Effect::Kind::kPut,
             now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
             sums_.emplace_back(result.value).view()};
-  if (operation.hides_sum) result = hidden_sum();
+  if (operation.hides_sum) result = hidden_sum(operation);
+  return deletes;
 }
 
-/// has_room_for_adds() has checked that nothing overflows.
-void DryRun::add_later(const Operation& operation, Effect& effect) {
-  if (effect.kind == Effect::Kind::kNone) {
-    effect = {Effect::Kind::kAdd, expiry_after(step_.time, operation.ttl_seconds), kMissingCounter};
+/// has_room_for_adds() has checked that the adds of the branch make one, and that the stored value
+/// gives the same result as any that the locked adds can lead to.
+Status DryRun::add_later(const Operation& operation, Effect& effect) {
+  const std::optional<CounterRule> refusing = values_that_refuse(operation);
+  if (refusing && effect.kind == Effect::Kind::kNone) {
+    const Result<std::optional<StoredValue>> now = reads_.look_for(operation);
+    if (!now) return now.status();
+    OperationResult sum = add_to(*now ? std::optional((*now)->value) : std::nullopt, operation, {});
+    if (is_failure(sum)) {
+      effect = {.kind = Effect::Kind::kAdd, .value = "0", .rule = *refusing};
+      outcome_.results.push_back(std::move(sum));
+      return Status::ok();
+    }
   }
-  effect.value = sums_.emplace_back(add_to(effect.value, operation.by, {}).value).view();
-  outcome_.results.push_back(hidden_sum());
+  NetAdd net = NetAdd::before(operation);
+  if (effect.kind == Effect::Kind::kNone) {
+    effect = {Effect::Kind::kAdd, expiry_after(step_.time, net.ttl_seconds)};
+  } else {
+    net = {parse_counter(effect.value).value_or(0), effect.rule};
+  }
+  net.append(operation);
+  effect.value = sums_.emplace_back(SharedBytes::copy_of(std::to_string(net.by))).view();
+  effect.rule = net.rule;
+  outcome_.results.push_back(hidden_sum(operation));
+  return Status::ok();
 }
 
 }  // namespace multiraft::kv

@@ -37,8 +37,9 @@ class DryRun {
 
  private:
   Status run_operation(const Operation& operation, size_t branch);
-  void add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect);
-  void add_later(const Operation& operation, Effect& effect);
+  /// Returns true if the add deletes the key, which it leaves to the caller.
+  bool add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect);
+  Status add_later(const Operation& operation, Effect& effect);
   Outcome take_outcome();
 
   const Step& step_;

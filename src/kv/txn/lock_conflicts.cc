@@ -1,11 +1,31 @@
 #include "kv/txn/lock_conflicts.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/coverage.h"
 #include "kv/counter.h"
+#include "kv/txn/shared_refusal.h"
 
 namespace multiraft::kv {
+namespace {
+
+/// What makes the transaction's add to this key fail. nullopt unless it has only one, with a bound.
+std::optional<AddBounds> refusal_bounds_of(const Transaction& transaction, std::string_view key) {
+  const Operation* only = nullptr;
+  for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
+    for (const Operation& add : *branch) {
+      if (add.key == key && std::exchange(only, &add) != nullptr) return std::nullopt;
+    }
+  }
+  const std::optional<CounterRule> values = only ? values_that_refuse(*only) : std::nullopt;
+  if (!values) return std::nullopt;
+  AddBounds bounds;
+  bounds.require(0, *values, /*with_ttl=*/false);
+  return bounds;
+}
+
+}  // namespace
 
 bool is_any_locked(const TxnTable& table, const Transaction& transaction, bool shares) {
   if (table.empty()) return false;
@@ -22,19 +42,15 @@ bool is_any_locked(const TxnTable& table, const Transaction& transaction, bool s
 
 Result<bool> has_room_for_adds(RowStore& rows, const Transaction& transaction,
                                std::string_view key) {
-  AddBounds bounds = rows.transactions()->adds_of(key).value_or(AddBounds());
-  for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
-    for (const Operation& add : *branch) {
-      if (add.key != key) continue;
-      if (!bounds.include({std::min<int64_t>(add.by, 0), std::max<int64_t>(add.by, 0)}))
-        return false;
-    }
-  }
   const Result<std::optional<StoredValue>> present = present_of(rows.find(Space::kData, key));
   if (!present) return present.status();
-  const std::optional<int64_t> number =
-      parse_counter(*present ? (*present)->value : kMissingCounter);
-  return number && bounds.include({*number, *number});
+  const std::optional<int64_t> number = *present ? parse_counter((*present)->value) : 0;
+  const AddBounds locked = rows.transactions()->adds_of(key).value_or(AddBounds());
+  const auto fits = [&](std::optional<AddBounds> bounds) {
+    return number && bounds && bounds->include(locked) &&
+           bounds->fit(*number, *present && (*present)->expires_at);
+  };
+  return fits(add_bounds_of(transaction, key)) || fits(refusal_bounds_of(transaction, key));
 }
 
 Result<bool> meets_lock(RowStore& rows, const Transaction& transaction) {

@@ -12,8 +12,8 @@ namespace multiraft::kv {
 /// claims are exclusive.
 bool is_any_locked(const TxnTable& table, const Transaction& transaction, bool shares);
 
-/// True if the transaction's adds to this key succeed, whichever locked adds are applied before or
-/// after them.
+/// True if the transaction's adds to this key have the same result, whichever locked adds are
+/// applied before or after them.
 Result<bool> has_room_for_adds(RowStore& rows, const Transaction& transaction,
                                std::string_view key);
 

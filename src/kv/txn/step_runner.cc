@@ -240,12 +240,22 @@ Status StepRunner::add_to_counter(std::string_view key, const Effect& add) {
   MR_COVERAGE("kv: a shared add is finished");
   const Result<std::optional<StoredValue>> present = present_of(rows_.find(Space::kData, key));
   if (!present) return present.status();
-  const OperationResult sum = add_to(*present ? (*present)->value : kMissingCounter,
-                                     parse_counter(add.value).value_or(0), revision_);
+  // The bounds have limited the other adds, and need no further check.
+  const Operation operation{
+      .kind = Operation::Kind::kAdd,
+      .key = key,
+      .by = parse_counter(add.value).value_or(0),
+      .rule = {.deletes_at_zero = add.rule.deletes_at_zero, .is_max = add.rule.is_max}};
+  const OperationResult sum =
+      add_to(*present ? std::optional((*present)->value) : std::nullopt, operation, revision_);
   // The lock was granted only because this cannot happen.
   if (is_failure(sum)) return damaged_txn_row();
   const WallTime expires_at = *present ? (*present)->expires_at : add.expires_at;
-  write_effect(key, {Effect::Kind::kPut, expires_at, sum.value.view()}, revision_);
+  if (!deletes_counter(operation, sum)) {
+    write_effect(key, {Effect::Kind::kPut, expires_at, sum.value.view()}, revision_);
+  } else if (*present) {
+    write_effect(key, {Effect::Kind::kDelete, expires_at}, revision_);
+  }
   return Status::ok();
 }
 

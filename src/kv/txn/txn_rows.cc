@@ -9,7 +9,8 @@
 
 namespace multiraft::kv {
 
-constexpr Effect::Kind last_of(Effect::Kind) { return Effect::Kind::kAdd; }
+/// Takes the place of Effect::Kind::kAdd in a row if the effect has a rule.
+constexpr uint8_t kEffectWithRule = 4;
 
 template <class Io, MaybeConst<Holder> T>
 void fields(Io& io, T& holder) {
@@ -21,7 +22,14 @@ template <class Io, MaybeConst<LockRow> T>
 void fields(Io& io, T& row) {
   io(row.holder);
   for (auto& effect : row.effects) {
-    io(effect.kind, effect.expires_at, effect.value);
+    auto& rule = effect.rule;
+    uint8_t kind = rule == CounterRule() ? static_cast<uint8_t>(effect.kind) : kEffectWithRule;
+    io(kind, effect.expires_at, effect.value);
+    if (kind == kEffectWithRule) io(rule.at_least, rule.at_most, rule.deletes_at_zero, rule.is_max);
+    io.require(kind < kEffectWithRule || (kind == kEffectWithRule && rule != CounterRule()));
+    if constexpr (Io::kDecodes) {
+      effect.kind = kind < kEffectWithRule ? static_cast<Effect::Kind>(kind) : Effect::Kind::kAdd;
+    }
     io.require(valid_value(effect.value));
     io.require(effect.kind != Effect::Kind::kAdd || parse_counter(effect.value));
   }
@@ -65,7 +73,10 @@ Lock LockRow::in_memory(std::shared_ptr<const Holder> shared_holder, Revision re
   for (const Effect& effect : effects) {
     if (effect.kind != Effect::Kind::kAdd) continue;
     const int64_t by = parse_counter(effect.value).value_or(0);
-    lock.adds = {std::min(lock.adds.down, by), std::max(lock.adds.up, by)};
+    lock.adds.require(by, effect.rule, static_cast<bool>(effect.expires_at));
+    if (effect.rule.is_max) continue;
+    lock.adds.down = std::min(lock.adds.down, by);
+    lock.adds.up = std::max(lock.adds.up, by);
   }
   return lock;
 }

@@ -19,6 +19,7 @@ struct Effect {
   /// Of the value that is put, of the one that is deleted, or of a counter that the add creates.
   WallTime expires_at{};
   std::string_view value{};  ///< For kAdd: the number that is added.
+  CounterRule rule{};        ///< For kAdd; see NetAdd.
 };
 
 /// The contents of a lock's row, whose revision is that of the lock.

@@ -18,6 +18,7 @@
 #include "base/mutex.h"
 #include "base/task.h"
 #include "kv/record.h"
+#include "kv/txn/shared_adds.h"
 #include "kv/txn/span_cover.h"
 #include "kv/txn/step.h"
 
@@ -28,18 +29,6 @@ struct Holder {
   Coordinator coordinator;
   WallTime since;
   friend bool operator==(const Holder&, const Holder&) = default;
-};
-
-/// How far adds can move a counter, whichever of them are applied.
-struct AddBounds {
-  int64_t down = 0;
-  int64_t up = 0;
-
-  /// False if the bounds overflow.
-  bool include(const AddBounds& other) {
-    return !__builtin_add_overflow(down, other.down, &down) &&
-           !__builtin_add_overflow(up, other.up, &up);
-  }
 };
 
 /// All locks of a key have the same mode.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "keyspace/remote_ranges.h"
 #include "kv/counter.h"
@@ -96,8 +97,45 @@ std::string judge_commit(const KeySpace& truth, const kv::Transaction& transacti
   return "";
 }
 
+/// The changes of a counter with the moments of their commits. Its rows only show the order of the
+/// finishes.
+std::vector<std::pair<uint64_t, int64_t>> addends_of(const KeySpace& truth, std::string_view key) {
+  std::vector<std::pair<uint64_t, int64_t>> addends;
+  int64_t before = 0;
+  for (const KeySpace::Version& version : truth.versions(std::string(key))) {
+    const int64_t value = kv::parse_counter(version.value.value_or("")).value_or(0);
+    addends.emplace_back(version.moment, value - std::exchange(before, value));
+  }
+  return addends;
+}
+
+/// A bound is exact: an add commits only within it, and fails only if it would cross it.
+std::string judge_bounds(const KeySpace& truth, const kv::Operation& add,
+                         const MomentJudge::Call& call) {
+  const auto addends = addends_of(truth, add.key);
+  const auto crosses_after = [&](uint64_t moment) {
+    int64_t sum = add.by;
+    for (const auto& [committed, by] : addends) sum += committed <= moment ? by : 0;
+    return add.by > 0 ? sum > add.rule.at_most : sum < add.rule.at_least;
+  };
+  for (const auto& [committed, by] : addends) {
+    if (by != add.by) continue;
+    if (call.is_refused) return "INVENTED: an add is applied, although it has failed";
+    return crosses_after(committed - 1) ? "NOT SERIALIZABLE: an add has crossed its bound" : "";
+  }
+  if (!call.has_crossed_bound) return "";
+  for (uint64_t moment = call.called; moment <= call.returned; ++moment) {
+    if (crosses_after(moment)) return "";
+  }
+  return "NOT SERIALIZABLE: an add has failed within its bound";
+}
+
 std::string judge_call(const KeySpace& truth, const kv::Transaction& transaction,
                        const MomentJudge::Call& call) {
+  for (const kv::Operation& operation : transaction.then) {
+    const std::string wrong = operation.has_rule() ? judge_bounds(truth, operation, call) : "";
+    if (!wrong.empty()) return wrong;
+  }
   const auto put =
       std::ranges::find(transaction.then, kv::Operation::Kind::kPut, &kv::Operation::kind);
   if (put != transaction.then.end()) {

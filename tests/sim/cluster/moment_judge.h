@@ -24,7 +24,8 @@ class MomentJudge {
     uint64_t called = 0;
     uint64_t returned = UINT64_MAX;
     std::optional<kv::Outcome> outcome{};
-    bool is_refused = false;  ///< The client has learned that nothing was applied.
+    bool is_refused = false;         ///< The client has learned that nothing was applied.
+    bool has_crossed_bound = false;  ///< That is why.
   };
 
   void add(Call call) { calls_.push_back(std::move(call)); }

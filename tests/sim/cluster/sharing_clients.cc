@@ -6,6 +6,7 @@
 
 #include "base/coverage.h"
 #include "base/span.h"
+#include "kv/counter.h"
 #include "random_time.h"
 #include "requests.h"
 
@@ -16,6 +17,7 @@ using SharedOperation = kv::Operation::Kind;
 
 constexpr uint64_t kSharingBursts = 12;
 constexpr int kCommitAttemptsMax = 6;
+constexpr int64_t kAmountMax = int64_t{1} << 48;
 
 kv::OperationResult result_of_row(SharedBytes value, kv::Revision revision) {
   return {.found = true, .revision = revision, .value = std::move(value)};
@@ -76,8 +78,9 @@ void SharingClients::burst(uint64_t node) {
     pause(draw_ns(random_, 0, 2 * env::kMillisecond), [this, node] {
       const Done ignore = [](Result) {};
       const uint64_t kind = random_.below(12);
+      const bool draws_bounds = !machines_.settings().upgrades && !machines_.settings().history;
       node_ = node;
-      if (kind < 3) add(any_of(counters_), ignore);
+      if (kind < 3) add(any_of(counters_), ignore, kind > 0 && draws_bounds);
       if (kind == 3) move(ignore);
       if (kind == 4 || kind == 5) update(ignore);
       if (kind == 6 || kind == 7) audit(ignore);
@@ -101,7 +104,7 @@ void SharingClients::pause(int64_t ns, std::function<void()> then) {
 
 /// The amounts are so far apart that neither an amount nor a sum occurs twice.
 kv::Operation SharingClients::add_to(const std::string& counter) {
-  const auto amount = static_cast<int64_t>(random_.between(1, uint64_t{1} << 48));
+  const auto amount = static_cast<int64_t>(random_.between(1, kAmountMax));
   return {.kind = SharedOperation::kAdd,
           .key = counter,
           .ttl_seconds = counter == expiring_counter() ? 1U : 0U,
@@ -125,7 +128,7 @@ kv::Compare SharingClients::count_of_truth() {
   return kv::count_compare(start, end, static_cast<uint64_t>(keys));
 }
 
-void SharingClients::add(const std::string& counter, Done done) {
+void SharingClients::add(const std::string& counter, Done done, bool has_bounds) {
   const std::string value = new_value();
   kv::Transaction transaction;
   if (random_.chance(0.1)) transaction.compares.push_back(count_of_truth());
@@ -134,6 +137,7 @@ void SharingClients::add(const std::string& counter, Done done) {
     transaction.then.push_back({SharedOperation::kPut, any_of(items_), value});
   }
   transaction.then.push_back(add_to(counter));
+  if (has_bounds) transaction.then.back().rule = {.at_least = -kAmountMax, .at_most = kAmountMax};
   if (const std::string& other = any_of(counters_); other != counter && random_.chance(0.5)) {
     transaction.then.push_back(add_to(other));
   }
@@ -252,6 +256,14 @@ void SharingClients::answered(const std::shared_ptr<Commit>& commit,
     call.is_refused = !commit->may_be_applied;
     record(call, commit->called_ns);
     return commit->done(Result::kError);
+  }
+  if (const auto failure = kv::operation_failure_of(reply.value().outcome);
+      failure && failure->cause == kv::OperationFailure::Cause::kOutOfBounds) {
+    MR_COVERAGE("sim: an add crosses its bound");
+    call.is_refused = call.has_crossed_bound = true;
+    call.returned = truth().moment();
+    record(call, commit->called_ns);
+    return commit->done(Result::kConflict);
   }
   if (const kv::ResultCode code = reply.value().outcome.code; code != kv::ResultCode::kApplied) {
     return machines_.violate("WRONG: a transaction on shared keys ends with " +

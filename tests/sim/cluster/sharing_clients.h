@@ -30,7 +30,8 @@ class SharingClients {
 
   // -- Requests.
   /// Adds to the counter without a sum, from a random home, and may read or count other keys.
-  void add(const std::string& counter, Done done);
+  /// An add that crosses its bound ends as a conflict.
+  void add(const std::string& counter, Done done, bool has_bounds = false);
   /// Puts one of two keys and deletes the other one, so that a reader must find exactly one.
   void move(Done done);
   /// Writes items if they have the revisions of now, or of a moment ago.

@@ -1,0 +1,17 @@
+#pragma once
+// The JSON fields of the operations "add" and "max".
+
+#include <boost/json/object.hpp>
+#include <optional>
+#include <string>
+
+#include "kv/command.h"
+
+namespace multiraft::api {
+
+/// Stores the field in `operation`, and returns what is wrong with it, or an empty text. nullopt if
+/// this kind of operation has no such field. An add in a batch has only "by".
+std::optional<std::string> take_counter_field(const boost::json::key_value_pair& field,
+                                              bool is_batch, kv::Operation& operation);
+
+}  // namespace multiraft::api
