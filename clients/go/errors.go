@@ -88,8 +88,8 @@ func hasCode(err error, code string) bool {
 }
 
 func tooOld() *Error {
-	return unavailable("upgrade_needed", "the cluster is older than release 0.5.0 (cluster version 6); "+
-		"upgrade the cluster, or use the library of its release")
+	return unavailable("upgrade_needed", "the cluster is older than release 0.5.0 (cluster version 6), "+
+		"or too old for this call; upgrade the cluster, or use the library of its release")
 }
 
 // tooOldIfUnknown relies on every supported node knowing all routes and fields that the client sends.

@@ -86,7 +86,7 @@ type Item struct {
 // Text returns the value as a string.
 func (i Item) Text() string { return string(i.Value) }
 
-// A WriteOption adds a condition or a time to live to a write.
+// A WriteOption adds a condition, a bound or a time to live to a write.
 type WriteOption func(*writeOptions) error
 
 type writeOptions struct {
@@ -94,6 +94,7 @@ type writeOptions struct {
 	ifMatch    ETag
 	ifAbsent   bool
 	keepsTTL   bool
+	rule       counterRule
 }
 
 func (o writeOptions) condition() string {
@@ -227,14 +228,6 @@ func (k *Keyspace) DeleteSpan(ctx context.Context, start, end string) error {
 	return err
 }
 
-// Add atomically adds to the decimal number in a key, and returns the sum. A missing key counts
-// as 0. If the value is not a number or the sum overflows, it returns [ErrInvalidRequest].
-// It accepts the option [TTL], which applies only if the call creates the key.
-func (k *Keyspace) Add(ctx context.Context, key string, by int64, options ...WriteOption) (int64, error) {
-	result, err := k.txn(ctx, callAdd, TxnRequest{Then: []Op{OpAdd(key, by, options...)}})
-	return result.only().Sum, err
-}
-
 // request takes a query in which each parameter begins with "&".
 func (k *Keyspace) request(method, route, query string) *request {
 	if k.group != "" {
@@ -279,11 +272,22 @@ func checkKey(key string) error {
 	return nil
 }
 
-func checkWrite(key string, value []byte, options []WriteOption) (o writeOptions, err error) {
+func applyOptions(options []WriteOption) (o writeOptions, err error) {
 	for _, apply := range options {
 		if err := apply(&o); err != nil {
 			return o, err
 		}
+	}
+	return o, nil
+}
+
+// checkWrite checks the arguments of a put or a delete.
+func checkWrite(key string, value []byte, options []WriteOption) (o writeOptions, err error) {
+	if o, err = applyOptions(options); err != nil {
+		return o, err
+	}
+	if o.rule != (counterRule{}) {
+		return o, invalid("only an add accepts the options AtLeast, AtMost and DeleteAtZero")
 	}
 	if o.ifAbsent && o.ifMatch != 0 {
 		return o, invalid("IfMatch and IfAbsent cannot be combined")

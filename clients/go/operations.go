@@ -44,7 +44,7 @@ func CompareCount(span Span, count int) Compare {
 	return Compare{b.hasCount(count), err}
 }
 
-// OpKind is "get", "put", "delete" or "add".
+// OpKind is "get", "put", "delete", "add" or "max".
 type OpKind string
 
 const (
@@ -52,6 +52,7 @@ const (
 	opPut    OpKind = "put"
 	opDelete OpKind = "delete"
 	opAdd    OpKind = "add"
+	opMax    OpKind = "max"
 )
 
 // Op is an operation of [Keyspace.Txn] or [Keyspace.Batch], which report an invalid argument.
@@ -59,7 +60,7 @@ type Op struct {
 	kind  OpKind
 	key   string
 	value []byte
-	by    int64
+	by    int64 // Also the number of a max.
 	writeOptions
 	omitsSum    bool
 	replacesAdd bool // It is a put into which an earlier add was folded.
@@ -83,12 +84,12 @@ func OpDelete(key string) Op { return Op{kind: opDelete, key: key, err: checkKey
 
 // OpAdd adds to a counter, like [Keyspace.Add].
 func OpAdd(key string, by int64, options ...WriteOption) Op {
-	o, err := checkWrite(key, nil, options)
-	if o.condition() != "" || o.keepsTTL {
-		err = invalid("Add accepts only the option TTL")
-	}
+	o, err := checkAdd(key, options)
 	return Op{kind: opAdd, key: key, by: by, writeOptions: o, err: err}
 }
+
+// OpMax raises a counter, like [Keyspace.Max].
+func OpMax(key string, to int64) Op { return Op{kind: opMax, key: key, by: to, err: checkKey(key)} }
 
 // WithoutSum returns an add whose result has the Sum 0, and which does not wait for other such adds.
 func (op Op) WithoutSum() Op {
@@ -117,8 +118,11 @@ func encodeOps(ops []Op) ([]operation, error) {
 			if op.omitsSum {
 				fields.Sum = new(bool)
 			}
+			op.rule.encode(fields)
+		case opMax:
+			encoded[i].Max, fields.To = fields, strconv.FormatInt(op.by, 10)
 		default:
-			return nil, invalid("an Op must be made with OpGet, OpPut, OpDelete or OpAdd")
+			return nil, invalid("an Op must be made with OpGet, OpPut, OpDelete, OpAdd or OpMax")
 		}
 	}
 	return encoded, nil

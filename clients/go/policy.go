@@ -50,7 +50,7 @@ func kindOf(status int, code string) error {
 	switch code {
 	case "snapshot_expired":
 		return ErrSnapshotExpired
-	case "feed_in_use", "feed_taken_over":
+	case "feed_in_use", "feed_taken_over", "out_of_bounds":
 		return ErrConditionFailed
 	}
 	switch status {
@@ -94,7 +94,8 @@ func onRefusal(r rejection) reaction {
 	// A request that is refused before it is routed has no outcome.
 	isUnrouted := r.outcome == "" && (r.status < 500 || r.status == http.StatusServiceUnavailable)
 	next := reaction{action: actionEnd, isInDoubt: r.isWrite && r.outcome != "not_applied" && !isUnrouted}
-	isStored := r.code == "precondition_failed" || r.code == "not_a_number" || r.code == "overflow"
+	isStored := r.code == "precondition_failed" || r.code == "not_a_number" || r.code == "overflow" ||
+		r.code == "out_of_bounds"
 	isPermanent := r.code == "no_space" || r.code == "idempotency_key_expired" || r.code == "response_expired"
 	switch {
 	case r.status == http.StatusUnauthorized && r.hasNewCredentials:

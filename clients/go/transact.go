@@ -17,14 +17,15 @@ const (
 // Txn is one run of the function of [Keyspace.Transact]. It keeps the writes until the commit.
 // It is not safe for concurrent use.
 type Txn struct {
-	ctx       context.Context
-	keyspace  *Keyspace
-	reads     readSet
-	writes    []Op
-	positions map[string]int // Of each written key in writes.
-	locks     []*Lock
-	err       error // The first failure of a method, which prevents the commit.
-	refusal   error // A failure that ends the transaction without a check of its reads.
+	ctx        context.Context
+	keyspace   *Keyspace
+	reads      readSet
+	writes     []ownWrites
+	writeCount int            // Of the operations in writes.
+	positions  map[string]int // Of each written key in writes.
+	locks      []*Lock
+	err        error // The first failure of a method, which prevents the commit.
+	refusal    error // A failure that ends the transaction without a check of its reads.
 
 	consistency string // The query parameter of its reads.
 	needsRerun  bool   // Its reads were local, and its commit was refused without a comparison.
@@ -163,7 +164,6 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 	if !areConsistent || (t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.writes) > 0) {
 		return true, nil
 	}
-	t.omitSums()
 	outcome, err := t.timedKeyspace().txn(t.ctx, callTransact, TxnRequest{Compare: compare, Then: t.toSend()})
 	if t.commitTime = clock() - began; err == nil && !outcome.Succeeded {
 		err = t.checkLocks()
@@ -185,27 +185,23 @@ func (t *Txn) hasReadOneState() bool {
 	return len(t.waits) == 1 && len(t.reads.scans) == 0
 }
 
-// omitSums lets the adds to keys that were not read commute, in the sharded keyspace.
-func (t *Txn) omitSums() {
-	for i := range t.writes {
-		op := &t.writes[i]
-		_, isRead := t.reads.etags[op.key]
-		op.omitsSum = op.kind == opAdd && !isRead && t.keyspace.group == ""
-	}
-}
-
-// toSend returns the operations of the commit. A node lets KeepTTL without TTL create only a key
-// that is compared or written before.
+// toSend returns the operations of the commit.
 func (t *Txn) toSend() (ops []Op) {
-	for _, op := range t.writes {
-		if _, isRead := t.reads.etags[op.key]; op.keepsTTL && op.ttlSeconds == 0 && !isRead {
-			if t.reads.hasPassed(op.key) {
-				op.keepsTTL = false // The count proves that the key is missing.
-			} else if op.replacesAdd {
-				ops = append(ops, OpAdd(op.key, 0))
+	for _, writes := range t.writes {
+		_, isRead := t.reads.etags[writes[0].key]
+		for i, op := range writes {
+			// This lets the adds to keys that were not read commute, in the sharded keyspace.
+			op.omitsSum = op.kind == opAdd && !isRead && t.keyspace.group == ""
+			// A node lets KeepTTL without TTL create only a key that is compared or written before.
+			if op.keepsTTL && op.ttlSeconds == 0 && !isRead && i == 0 {
+				if t.reads.hasPassed(op.key) {
+					op.keepsTTL = false // The count proves that the key is missing.
+				} else if op.replacesAdd {
+					ops = append(ops, OpAdd(op.key, 0))
+				}
 			}
+			ops = append(ops, op)
 		}
-		ops = append(ops, op)
 	}
 	return ops
 }
@@ -239,11 +235,13 @@ func (t *Txn) checkLocks() error {
 // footprint lacks the required locks, because reserving one would delay its renewal.
 func (t *Txn) footprint() footprint {
 	used := t.reads.footprint()
-	for _, op := range t.writes {
-		if op.kind == opAdd {
-			used.keys[op.key] |= useAdd
-		} else {
-			used.keys[op.key] |= useWrite
+	for _, writes := range t.writes {
+		for _, op := range writes {
+			if op.changesCounter() {
+				used.keys[op.key] |= useAdd
+			} else {
+				used.keys[op.key] |= useWrite
+			}
 		}
 	}
 	return used
@@ -297,7 +295,7 @@ func (t *Txn) unread(keys ...string) (unread []string) {
 	added := map[string]bool{}
 	for _, key := range keys {
 		_, hasValue := t.reads.items[key]
-		if write := t.ownWrite(key); hasValue || (write != nil && !write.isRelative()) {
+		if hasValue || !t.writesOf(key).needsStored() {
 			continue
 		}
 		if item, isKnown := t.refreshed.item(key); isKnown {
@@ -316,16 +314,16 @@ func (t *Txn) unread(keys ...string) (unread []string) {
 	return unread
 }
 
-func (t *Txn) ownWrite(key string) *Op {
+func (t *Txn) writesOf(key string) ownWrites {
 	if position, isWritten := t.positions[key]; isWritten {
-		return &t.writes[position]
+		return t.writes[position]
 	}
 	return nil
 }
 
 func (t *Txn) visible(key string) (item *Item) {
 	if t.err == nil {
-		item, t.err = itemAfter(t.ownWrite(key), t.reads.items[key], false)
+		item, t.err = t.writesOf(key).itemAfter(t.reads.items[key], false)
 	}
 	return item
 }
@@ -340,10 +338,15 @@ func (t *Txn) Put(key string, value []byte, options ...WriteOption) error {
 func (t *Txn) Delete(key string) error { return t.write(OpDelete(key)) }
 
 // Add adds to a counter at the commit, which causes no conflict unless the transaction also reads
-// the key. It accepts the option [TTL]. If it returns an error, the transaction fails too.
+// the key. It accepts the options of [Keyspace.Add]. If the sum would cross a bound, the transaction
+// fails with [ErrConditionFailed]. If Add returns an error, the transaction fails too.
 func (t *Txn) Add(key string, by int64, options ...WriteOption) error {
 	return t.write(OpAdd(key, by, options...))
 }
+
+// Max raises a counter to a number at the commit. Like [Txn.Add], it causes no conflict. If it
+// returns an error, the transaction fails too.
+func (t *Txn) Max(key string, to int64) error { return t.write(OpMax(key, to)) }
 
 // Require makes the transaction commit only while the lock is held, and otherwise fail with
 // [ErrLockLost]. If it returns an error, the transaction fails too.
@@ -370,17 +373,22 @@ func (t *Txn) write(op Op) error {
 	if t.fail(op.err) != nil {
 		return t.err
 	}
-	if earlier := t.ownWrite(op.key); earlier != nil {
-		*earlier, t.err = combined(*earlier, op)
-	} else if t.hasRoom(1) {
-		t.positions[op.key] = len(t.writes)
-		t.writes = append(t.writes, op)
+	earlier := t.writesOf(op.key)
+	writes, err := earlier.appended(op)
+	if t.fail(err) != nil || !t.hasRoom(len(writes)-len(earlier)) {
+		return t.err
 	}
-	return t.err
+	if earlier == nil {
+		t.positions[op.key] = len(t.writes)
+		t.writes = append(t.writes, nil)
+	}
+	t.writes[t.positions[op.key]] = writes
+	t.writeCount += len(writes) - len(earlier)
+	return nil
 }
 
 func (t *Txn) hasRoom(added int) bool {
-	if len(t.reads.keys)+len(t.writes)+added > transactionStepsMax {
+	if len(t.reads.keys)+t.writeCount+added > transactionStepsMax {
 		t.refuse(tooManySteps())
 	}
 	return t.err == nil

@@ -9,8 +9,8 @@ type txnScan struct {
 	bounds  bounds
 	known   []Item // The stored items that a refresh has supplied. Those of the scanner follow.
 	stored  *Scanner
-	ahead   *Item // The next stored item, if it has been fetched.
-	own     []Op  // In the order of the scan.
+	ahead   *Item       // The next stored item, if it has been fetched.
+	own     []ownWrites // In the order of the scan.
 	passed  scanned
 	count   int
 }
@@ -23,22 +23,26 @@ func (t *Txn) Scan(options ScanOptions) *Scanner {
 	if t.fail(s.stored.err) != nil {
 		return &Scanner{err: t.err}
 	}
-	s.bounds, s.passed.use = s.stored.bounds, readOf(!options.KeysOnly)
+	s.bounds = s.stored.bounds
 	// Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
 	// end of the span, or after the limit of the scan or of the transaction is reached.
 	limit := options.Limit
 	if limit == 0 || limit > transactionStepsMax {
 		limit = transactionStepsMax + 1
 	}
-	for _, write := range t.writes {
-		if s.bounds.has(write.key) {
-			if s.own = append(s.own, write); write.kind == opDelete {
+	for _, writes := range t.writes {
+		if s.bounds.has(writes[0].key) {
+			if s.own = append(s.own, writes); writes.mayDelete() {
 				limit++
+			}
+			if writes.deletesAtZero() {
+				s.stored.options.KeysOnly = false
 			}
 		}
 	}
-	sort.Slice(s.own, func(i, j int) bool { return s.isBefore(s.own[i].key, s.own[j].key) })
-	s.known, s.stored.bounds = t.refreshed.scan(s.bounds, options)
+	s.passed.use = readOf(!s.stored.options.KeysOnly)
+	sort.Slice(s.own, func(i, j int) bool { return s.isBefore(s.own[i][0].key, s.own[j][0].key) })
+	s.known, s.stored.bounds = t.refreshed.scan(s.bounds, s.stored.options)
 	t.hasUsedRefreshed = t.hasUsedRefreshed || s.stored.bounds != s.bounds
 	s.stored.options.Limit, s.stored.query = limit-len(s.known), t.consistency
 	s.stored.isLastPage = s.stored.bounds.isEmpty() || limit <= len(s.known)
@@ -62,8 +66,8 @@ func (s *txnScan) next() (*Item, error) {
 			s.passed.bounds = s.bounds
 			break
 		}
-		write, stored := s.passKey()
-		item, err := itemAfter(write, stored, s.options.KeysOnly)
+		writes, stored := s.passKey()
+		item, err := writes.itemAfter(stored, s.options.KeysOnly)
 		if t.hasRoom(0) && t.fail(err) == nil && item != nil {
 			s.count++
 			return item, nil
@@ -88,15 +92,15 @@ func (s *txnScan) nextStored() (item *Item) {
 	return item
 }
 
-// passKey takes the next key, which has a write, a stored item, or both.
-func (s *txnScan) passKey() (write *Op, stored *Item) {
+// passKey takes the next key, which has writes, a stored item, or both.
+func (s *txnScan) passKey() (writes ownWrites, stored *Item) {
 	var key string
-	if len(s.own) > 0 && (s.ahead == nil || !s.isBefore(s.ahead.Key, s.own[0].key)) {
-		key, write, s.own = s.own[0].key, &s.own[0], s.own[1:]
+	if len(s.own) > 0 && (s.ahead == nil || !s.isBefore(s.ahead.Key, s.own[0][0].key)) {
+		key, writes, s.own = s.own[0][0].key, s.own[0], s.own[1:]
 	}
-	if s.ahead != nil && (write == nil || s.ahead.Key == key) {
+	if s.ahead != nil && (writes == nil || s.ahead.Key == key) {
 		key, stored, s.ahead = s.ahead.Key, s.ahead, nil
-		s.txn.reads.note(key, stored, !s.options.KeysOnly)
+		s.txn.reads.note(key, stored, !s.stored.options.KeysOnly)
 		s.passed.count++
 	}
 	if s.passed.bounds = s.bounds; s.options.Reverse {
@@ -104,5 +108,5 @@ func (s *txnScan) passKey() (write *Op, stored *Item) {
 	} else {
 		s.passed.end = key + "\x00"
 	}
-	return write, stored
+	return writes, stored
 }

@@ -99,6 +99,11 @@ type operand struct {
 	Start   []byte  `json:"start_base64,omitempty"`
 	End     []byte  `json:"end_base64,omitempty"`
 	Count   *int    `json:"count,omitempty"`
+
+	AtLeast      string `json:"at_least,omitempty"`
+	AtMost       string `json:"at_most,omitempty"`
+	DeleteAtZero bool   `json:"delete_at_zero,omitempty"`
+	To           string `json:"to,omitempty"`
 }
 
 func absent(key string) operand { return operand{Key: []byte(key), Exists: new(bool)} }
@@ -107,6 +112,7 @@ type operation struct {
 	Put    *operand `json:"put,omitempty"`
 	Delete *operand `json:"delete,omitempty"`
 	Add    *operand `json:"add,omitempty"`
+	Max    *operand `json:"max,omitempty"`
 	Get    *operand `json:"get,omitempty"`
 }
 

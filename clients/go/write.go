@@ -18,6 +18,7 @@ const (
 	callDeleteSpan   callName = "delete_span"
 	callPutKeepTTL   callName = "put_keep_ttl"
 	callAdd          callName = "add"
+	callMax          callName = "max"
 	callTxn          callName = "txn"
 	callBatch        callName = "batch"
 	callTransact     callName = "transact"

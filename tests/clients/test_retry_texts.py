@@ -63,6 +63,12 @@ def test_EveryWrite_RetriedInEveryLanguage_HasOneResult(db, clients, cluster, pr
         ("delete_prefix", dict(prefix=prefix), None, lambda _: None),
         ("delete_span", dict(start=key, end=key + b"\0"), None, lambda _: None),
         ("add", dict(key=key, by="2"), b"3", lambda _: "3"),
+        ("add", dict(key=key, by="-1", at_least="0", at_most="5", delete_at_zero=True), None,
+         lambda _: "0"),
+        ("max", dict(key=key, number="500"), b"500", lambda _: None),
+        ("batch", dict(steps=[step("max", key, number="500"), {**add, "at_most": "502"}]), b"502",
+         lambda _: [None, "502"]),
+        ("transact", dict(steps=[step("max", key, number="500")]), b"500", lambda _: None),
         ("batch", dict(steps=[add, get]), b"3", lambda item: ["3", item]),
         ("txn", dict(compare=[dict(key=key, exists=False)], otherwise=[add, get]), b"3",
          lambda item: {"succeeded": False, "results": ["3", item]}),
@@ -95,6 +101,8 @@ def test_Write_ThatWasRefused_IsRefusedAgain(db, cluster, prefix):
         ("transact", dict(steps=conflict), "conflict"),
         ("put", dict(key=prefix, value=b"", if_absent=True), "precondition_failed"),
         ("add", dict(key=prefix, by="1"), "not_a_number"),
+        ("max", dict(key=prefix, number="1"), "not_a_number"),
+        ("add", dict(key=prefix + b"/n", by="1", at_most="0"), "out_of_bounds"),
         ("put", dict(key=prefix, value=b"", if_match=old, keep_ttl=True), "precondition_failed"),
     ]:
         text = in_doubt(cluster.plan, db, op, fault=Fault.DROP_REQUEST, **arguments)

@@ -12,7 +12,9 @@ export type {
 } from "./item";
 export type { DeleteOptions, Keyspace, PutOptions, RetryOptions } from "./keyspace";
 export type { Lock, LockOptions } from "./lock";
-export type { Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult } from "./operations";
+export type {
+  AddOptions, Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult,
+} from "./operations";
 export type { RetryHook } from "./routes";
 export type { ScanOptions } from "./scan";
 export type { ClientOptions } from "./settings";

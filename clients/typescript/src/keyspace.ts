@@ -9,8 +9,8 @@ import type { Held } from "./held";
 import type { AnyFeedEvent, DeleteSpan, FeedEvent, Item, WatchEvent } from "./item";
 import { Lock, type LockOptions } from "./lock";
 import {
-  type Op, type OpResult, toComparison, toOperation, type TtlOptions, type TxnRequest,
-  type TxnResult,
+  ADD_OPTIONS, type AddOptions, type Op, type OpResult, toComparison, toOperation, type TtlOptions,
+  type TxnRequest, type TxnResult,
 } from "./operations";
 import type { Reply } from "./request";
 import { bodyOf, deletesMany, parseRetry } from "./retry_text";
@@ -109,16 +109,23 @@ export class Keyspace {
   /**
    * Atomically adds to the decimal number in a key, and returns the sum. A missing key counts as 0.
    * Fails with `InvalidRequest` if the value is not a number or the sum overflows 64 bits.
-   * `ttl` applies only if the call creates the key.
+   * Fails with `ConditionFailed` and the code `out_of_bounds` if the sum would cross a bound.
    */
   async add(
     key: Bytes,
     by: number | bigint = 1,
-    options: CallOptions & { ttl?: number } = {},
+    options: CallOptions & AddOptions = {},
   ): Promise<bigint> {
-    checkOptions(options, "ttl", "signal");
-    const then = [toOperation({ add: { key, by, ttl: options.ttl } })];
-    return onlyResult(await this.#routes.txn("add", { then }, options)) as bigint;
+    checkOptions(options, ...ADD_OPTIONS, "signal");
+    const { signal, ...rules } = options;
+    const then = [toOperation({ add: { key, by, ...rules } })];
+    return onlyResult(await this.#routes.txn("add", { then }, { signal })) as bigint;
+  }
+
+  /** Raises a counter to `to` unless it is higher already, and creates a missing one. */
+  async max(key: Bytes, to: number | bigint, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    await this.#routes.txn("max", { then: [toOperation({ max: { key, to } })] }, options);
   }
 
   /** Atomically runs `then` if all comparisons are true, and `otherwise` if not. */
@@ -161,7 +168,7 @@ export class Keyspace {
     const reply = await new Routes(caller, group).write(write, options, stamp);
     if (write.call === "put") return etagOf(reply);
     if (write.call === "delete") return hasDeleted(reply);
-    if (deletesMany(write)) return undefined;
+    if (deletesMany(write) || write.call === "max") return undefined;
     const result = this.#routes.resultOf(bodyOf(write), reply);
     if (write.call === "txn") return result;
     if (write.call === "batch") return result.results;

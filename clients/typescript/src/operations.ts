@@ -15,6 +15,19 @@ export interface TtlOptions {
   keepTtl?: boolean;
 }
 
+export interface AddOptions {
+  /** The cluster deletes the key after this many seconds, if the add creates it. */
+  ttl?: number;
+  /** An add that would lower the counter below this number fails with `ConditionFailed`. */
+  atLeast?: number | bigint;
+  /** An add that would raise the counter above this number fails with `ConditionFailed`. */
+  atMost?: number | bigint;
+  /** A sum of 0 deletes the key. It cannot be combined with `ttl`. */
+  deleteAtZero?: boolean;
+}
+
+export const ADD_OPTIONS = ["ttl", "atLeast", "atMost", "deleteAtZero"] as const;
+
 /** A `count` is true if a scan of the span would find exactly that many keys. */
 export type Compare =
   | { key: Bytes; exists: boolean }
@@ -27,14 +40,15 @@ export type Op =
   | { get: { key: Bytes } }
   | { put: { key: Bytes; value: Bytes } & TtlOptions }
   | { delete: { key: Bytes } }
-  | { add: { key: Bytes; by?: number | bigint; ttl?: number; sum?: boolean } };
+  | { add: { key: Bytes; by?: number | bigint; sum?: boolean } & AddOptions }
+  | { max: { key: Bytes; to: number | bigint } };
 
 /** What the client's method with the name of the operation returns. */
 export type OpResult<T extends Op = Op> =
   T extends { get: object } ? Item | null
     : T extends { put: object } ? string
       : T extends { delete: object } ? boolean
-        : T extends { add: { sum: false } } ? null
+        : T extends { add: { sum: false } } | { max: object } ? null
           : T extends { add: { key: Bytes; sum?: true } } ? bigint : bigint | null;
 
 export interface TxnRequest {
@@ -59,10 +73,14 @@ export interface Operand {
   keep_ttl?: true;
   by?: string;
   sum?: false;
+  at_least?: string;
+  at_most?: string;
+  delete_at_zero?: true;
+  to?: string;
 }
 
 export type Comparison = Operand | { start_base64: string; end_base64?: string; count: number };
-export type Operation = Partial<Record<"put" | "delete" | "add" | "get", Operand>>;
+export type Operation = Partial<Record<"put" | "delete" | "add" | "max" | "get", Operand>>;
 
 export interface TxnBody {
   compare?: Comparison[];
@@ -108,9 +126,9 @@ export function toComparison(compare: Compare): Comparison {
 }
 
 export function toOperation(op: Op): Operation {
-  checkOptions(op as Record<string, unknown>, "get", "put", "delete", "add");
+  checkOptions(op as Record<string, unknown>, "get", "put", "delete", "add", "max");
   if (Object.keys(op).length !== 1) {
-    throw invalid("an operation must have exactly one of get, put, delete and add");
+    throw invalid("an operation must have exactly one of get, put, delete, add and max");
   }
   if ("put" in op) {
     checkOptions(op.put, "key", "value", "ttl", "keepTtl");
@@ -119,14 +137,30 @@ export function toOperation(op: Op): Operation {
     const [key_base64, value_base64] = [encodeKey(key), toValue(value).toString("base64")];
     return { put: { key_base64, value_base64, ttl, keep_ttl: keepTtl ? true : undefined } };
   }
-  if ("add" in op) {
-    checkOptions(op.add, "key", "by", "ttl", "sum");
-    const { key, by = 1, ttl, sum = true } = op.add;
-    checkTtl(ttl);
-    const [key_base64, amount] = [encodeKey(key), String(toInt64("the amount", by))];
-    return { add: { key_base64, by: amount, ttl, sum: sum ? undefined : false } };
+  if ("add" in op) return { add: toAdd(op.add) };
+  if ("max" in op) {
+    checkOptions(op.max, "key", "to");
+    const to = String(toInt64("the number of max", op.max.to));
+    return { max: { key_base64: encodeKey(op.max.key), to } };
   }
   const [kind, fields] = "get" in op ? ["get", op.get] : ["delete", op.delete];
   checkOptions(fields, "key");
   return { [kind]: { key_base64: encodeKey(fields.key) } };
+}
+
+function toAdd(add: Extract<Op, { add: object }>["add"]): Operand {
+  checkOptions(add, "key", "by", "sum", ...ADD_OPTIONS);
+  const { key, by = 1, ttl, sum = true, atLeast, atMost, deleteAtZero } = add;
+  checkTtl(ttl);
+  const low = atLeast === undefined ? undefined : toInt64("atLeast", atLeast);
+  const high = atMost === undefined ? undefined : toInt64("atMost", atMost);
+  if (low !== undefined && high !== undefined && low > high) {
+    throw invalid("atLeast must not be above atMost");
+  }
+  if (deleteAtZero && ttl) throw invalid("deleteAtZero and ttl cannot be combined");
+  return {
+    key_base64: encodeKey(key), by: String(toInt64("the amount", by)), ttl,
+    sum: sum ? undefined : false, at_least: low?.toString(), at_most: high?.toString(),
+    delete_at_zero: deleteAtZero ? true : undefined,
+  };
 }

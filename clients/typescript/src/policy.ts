@@ -36,7 +36,7 @@ const LIVE_NODE_HEDGE_MS = 10_000;
 const PROXY_HEDGE_MS = 500;
 const HEDGE_MS_MIN = 10;
 
-const STORED_CODES = ["precondition_failed", "not_a_number", "overflow"];
+const STORED_CODES = ["precondition_failed", "not_a_number", "overflow", "out_of_bounds"];
 const PERMANENT_CODES = ["no_space", "idempotency_key_expired", "response_expired"];
 const KINDS: Record<number, Problem["kind"]> = {
   401: Unauthenticated, 403: Forbidden, 408: Unavailable, 410: Compacted, 412: ConditionFailed,
@@ -45,6 +45,7 @@ const KINDS: Record<number, Problem["kind"]> = {
 
 export function errorKind(status: number, code: string): Problem["kind"] {
   if (code === "snapshot_expired") return SnapshotExpired;
+  if (code === "out_of_bounds") return ConditionFailed;
   if (code === "feed_in_use") return FeedInUse;
   if (code === "feed_taken_over") return FeedTakenOver;
   return KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);

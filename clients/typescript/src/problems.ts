@@ -62,8 +62,8 @@ export function wrongCluster({ name }: Address, found: string, expected: string)
 
 export const TOO_OLD = unavailable(
   "upgrade_needed",
-  "the cluster is older than release 0.5.0 (cluster version 6); upgrade the cluster, or use the " +
-    "library of its release",
+  "the cluster is older than release 0.5.0 (cluster version 6), or too old for this call; " +
+    "upgrade the cluster, or use the library of its release",
 );
 
 /** Every supported node knows all routes and fields that the client sends. */

@@ -117,7 +117,7 @@ export class Routes {
     const operations = outcome.succeeded ? transaction.then : transaction.else;
     const results = outcome.results.map(({ get, put, add, delete: deletion }, i) => {
       if (add) return add.value === undefined ? null : BigInt(add.value);
-      if (!get) return put?.etag ?? deletion!.deleted;
+      if (!get) return put?.etag ?? deletion?.deleted ?? null; // A max has no result.
       return get.etag ? toItem({ ...operations![i]!.get, ...get }, this.clusterTimeMs) : null;
     });
     return { succeeded: outcome.succeeded, results };

@@ -11,9 +11,12 @@ import { boundsOf, type Footprint, Use } from "./footprint";
 import type { Item } from "./item";
 import { Lock } from "./lock";
 import {
-  ITEMS_MAX, type Op, type Operand, type Operation, tooManyItems, toOperation, type TtlOptions,
+  ADD_OPTIONS, type AddOptions, ITEMS_MAX, type Op, type Operand, type Operation, tooManyItems,
+  toOperation, type TtlOptions,
 } from "./operations";
-import { combined, isRelative, itemAfter } from "./own_writes";
+import {
+  appended, changesCounter, deletesAtZero, itemAfter, mayDelete, needsStored, type Writes,
+} from "./own_writes";
 import { readOf, ReadSet } from "./read_set";
 import type { Refreshed } from "./refresh";
 import type { Limits } from "./request";
@@ -43,10 +46,11 @@ export class Transaction {
   /** The keys that count as read, with the request for each value that a get has asked for. */
   readonly #readKeys = new Map<Name, Promise<void> | undefined>();
   readonly #requests: Promise<unknown>[] = [];
-  readonly #writes = new Map<Name, Operation>();
+  readonly #writes = new Map<Name, Writes>();
   readonly #begunWithAdd = new Set<Name>();
   readonly #locks = new Map<Lock, Operand>();
   readonly #waits: Wait[] = [];
+  #writeCount = 0;
   #hasUsedRefreshed = false;
   #hookMs = 0;
   #refusal?: Error;
@@ -166,10 +170,18 @@ export class Transaction {
     this.#write(key, { delete: { key } });
   }
 
-  /** Adds to a counter at the commit. This causes no conflict unless you also read the key. */
-  add(key: Bytes, by: number | bigint = 1, options: { ttl?: number } = {}): void {
-    checkOptions(options, "ttl");
+  /**
+   * Adds to a counter at the commit. This causes no conflict unless you also read the key. If the
+   * sum would cross a bound, `transact` throws `ConditionFailed`, and writes nothing.
+   */
+  add(key: Bytes, by: number | bigint = 1, options: AddOptions = {}): void {
+    checkOptions(options, ...ADD_OPTIONS);
     this.#write(key, { add: { key, by, ...options } });
+  }
+
+  /** Raises a counter to `to` at the commit. Like `add`, this causes no conflict. */
+  max(key: Bytes, to: number | bigint): void {
+    this.#write(key, { max: { key, to } });
   }
 
   /** Commits only while the lock is held. Otherwise `transact` throws `LockLost`. */
@@ -203,24 +215,24 @@ export class Transaction {
 
   #checkRoom(added = 0) {
     if (this.#hasEnded) throw invalid("the transaction has ended; await it inside its function");
-    if (this.#readKeys.size + this.#writes.size + added > ITEMS_MAX) this.#refuse(tooManyItems());
+    if (this.#readKeys.size + this.#writeCount + added > ITEMS_MAX) this.#refuse(tooManyItems());
   }
 
   #write(key: Bytes, op: Op) {
     const name = nameOf(toKey(key));
-    this.#checkRoom(this.#writes.has(name) ? 0 : 1);
-    const [earlier, write] = [this.#writes.get(name), toOperation(op)];
-    if (write.add && !earlier) this.#begunWithAdd.add(name);
-    this.#writes.set(name, combined(earlier, write));
+    this.#checkRoom();
+    const [earlier, write] = [this.#writes.get(name) ?? [], toOperation(op)];
+    const writes = appended(earlier, write);
+    this.#checkRoom(writes.length - earlier.length);
+    if (write.add && earlier.length === 0) this.#begunWithAdd.add(name);
+    this.#writes.set(name, writes);
+    this.#writeCount += writes.length - earlier.length;
   }
 
   async #read(names: Name[], fetch: (unread: Name[]) => Promise<void>): Promise<(Item | null)[]> {
     const { items } = this.#reads;
     const writes = names.map((name) => this.#writes.get(name));
-    const needed = names.filter((name, i) => {
-      const write = writes[i];
-      return !items.has(name) && (!write || isRelative(write));
-    });
+    const needed = names.filter((name, i) => !items.has(name) && needsStored(writes[i]));
     const unread = [...new Set(needed)].filter((name) => !this.#readKeys.get(name));
     this.#checkRoom(unread.filter((name) => !this.#readKeys.has(name)).length);
     const unknown = unread.filter((name) => !this.#takeRefreshed(name));
@@ -252,21 +264,22 @@ export class Transaction {
   /** Merges the stored keys with the writes in `own`, and notes how far it has come. */
   async *#merge(
     bounds: Bounds,
-    own: Map<Name, Operation>,
+    own: Map<Name, Writes>,
     { limit: left = Infinity, reverse, keysOnly }: ScanOptions,
   ): AsyncGenerator<Item, void, undefined> {
     if (isEmpty(bounds)) return;
     // Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
     // end of the span, or after the limit of the scan or of the transaction is reached.
-    const deletions = [...own.values()].filter((write) => write.delete).length;
-    const [page, rest] = this.refreshed.scan(bounds, reverse, keysOnly);
+    const deletions = [...own.values()].filter(mayDelete).length;
+    const hasValues = !keysOnly || own.values().some(deletesAtZero);
+    const [page, rest] = this.refreshed.scan(bounds, reverse, !hasValues);
     this.#hasUsedRefreshed ||= rest !== bounds;
     const limit = isEmpty(rest) ? 0 : Math.min(left + deletions, ITEMS_MAX + 1) - page.length;
-    const paging = { limit, reverse, keysOnly };
+    const paging = { limit, reverse, keysOnly: !hasValues };
     const pages = new Pages(this.routes, spanOf(rest), paging, this.limits, this.consistency);
     const written = [...own.keys()].sort();
     if (reverse) written.reverse();
-    const passed = { start: "", end: "", count: 0, use: readOf(!keysOnly) };
+    const passed = { start: "", end: "", count: 0, use: readOf(hasValues) };
     this.#reads.scans.push(passed);
     while (left > 0) {
       this.#checkRoom();
@@ -285,7 +298,7 @@ export class Transaction {
       if (stored) {
         this.#readKeys.set(name, this.#readKeys.get(name));
         this.#checkRoom();
-        this.#reads.note(name, stored, !keysOnly);
+        this.#reads.note(name, stored, hasValues);
         passed.count++;
       }
       Object.assign(passed, bounds, reverse ? { start: name } : { end: `${name}\0` });
@@ -322,11 +335,13 @@ export class Transaction {
 
   /** An add to a key that was not read needs no sum. Only the sharded keyspace gains by that. */
   #operations(): Operation[] {
-    const writes = [...this.#writes];
-    const isBlind = ([name, { add }]: [Name, Operation]) =>
-      add && !this.#readKeys.has(name) && this.routes.group === undefined;
-    return writes.flatMap((each) =>
-      isBlind(each) ? { add: { ...each[1].add!, sum: false } } : this.#toSend(...each));
+    return [...this.#writes].flatMap(([name, writes]) => {
+      const isBlind = !this.#readKeys.has(name) && this.routes.group === undefined;
+      return writes.flatMap((write, i): Operation[] => {
+        if (write.add && isBlind) return [{ add: { ...write.add, sum: false } }];
+        return i === 0 ? this.#toSend(name, write) : [write];
+      });
+    });
   }
 
   /** A node lets keep_ttl without ttl create only a key that is compared or written before. */
@@ -353,7 +368,9 @@ export class Transaction {
   /** It lacks the required locks, because reserving one would delay its renewal. */
   #footprint(): Footprint {
     const used = this.#reads.footprint();
-    for (const [name, { add }] of this.#writes) used.note(name, add ? Use.add : Use.write);
+    for (const [name, writes] of this.#writes) {
+      used.note(name, writes.every(changesCounter) ? Use.add : Use.write);
+    }
     return used;
   }
 }

@@ -72,9 +72,29 @@ class Keyspace:
         """Deletes the keys from `start` up to but not including `end`, one range at a time."""
         run(self._keys.delete_span(start, end))
 
-    def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
-        """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
-        return run(self._keys.add(key, by, ttl))
+    def add(
+        self,
+        key: Data,
+        by: int = 1,
+        *,
+        ttl: int | None = None,
+        at_least: int | None = None,
+        at_most: int | None = None,
+        delete_at_zero: bool = False,
+    ) -> int:
+        """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key.
+
+        It raises ConditionFailed with the code out_of_bounds if it would raise the counter above
+        `at_most`, or lower it below `at_least`. With `delete_at_zero`, a sum of 0 deletes the key.
+        """
+        add = Op.add(
+            key, by, ttl=ttl, at_least=at_least, at_most=at_most, delete_at_zero=delete_at_zero
+        )
+        return run(self._keys.add(add))
+
+    def max(self, key: Data, to: int) -> None:
+        """Raises a counter to `to` unless it is higher already, and creates a missing one."""
+        run(self._keys.txn("max", (), [Op.max(key, to)]))
 
     def txn(
         self,

@@ -191,8 +191,8 @@ class Keys:
             raise InvalidRequest("end must be greater than start")
         await self._write(Write("delete_span", low, body=high))
 
-    async def add(self, key: Data, by: int, ttl: int | None) -> int:
-        return _only_result(await self.txn("add", (), [Op.add(key, by, ttl=ttl)]))
+    async def add(self, add: Op) -> int:
+        return _only_result(await self.txn("add", (), [add]))
 
     async def txn(
         self,
@@ -235,7 +235,7 @@ class Keys:
                 return response.etag
             case "delete":
                 return _has_deleted(response)
-            case "delete_prefix" | "delete_span":
+            case "delete_prefix" | "delete_span" | "max":
                 return None
         outcome = self._outcome(json.loads(write.body), response)
         match write.call:
@@ -337,6 +337,8 @@ class Keys:
             if "add" in reply:
                 total = reply["add"].get("value")
                 return None if total is None else int(total)
+            if "max" in reply:
+                return None
             if "delete" in reply:
                 return bool(reply["delete"]["deleted"])
             if not reply["get"]["found"]:

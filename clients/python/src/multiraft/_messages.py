@@ -79,7 +79,7 @@ class Response:
     def error(self) -> errors.Error:
         code, detail = str(self.document["code"]), str(self.document.get("detail", ""))
         request_id = self.document.get("request_id", "")
-        # Every supported node knows all routes and fields that the client sends.
+        # Only a node that is too old lacks a route or a field that the client sends.
         has_unknown_field = self.status == 400 and "unknown field" in detail
         if has_unknown_field or code in ("no_such_path", "method_not_allowed"):
             return too_old(request_id)
@@ -88,8 +88,8 @@ class Response:
 
 def too_old(request_id: str = "") -> errors.Unavailable:
     detail = (
-        "the cluster is older than release 0.5.0 (cluster version 6): upgrade the cluster, or use "
-        "the library of its release"
+        "the cluster is older than release 0.5.0 (cluster version 6), or too old for this call: "
+        "upgrade the cluster, or use the library of its release"
     )
     return errors.Unavailable(detail, "upgrade_needed", request_id)
 

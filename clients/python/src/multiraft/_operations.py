@@ -61,13 +61,16 @@ class Op:
     Its arguments and its result are those of the client's method with the same name.
     """
 
-    kind: Literal["get", "put", "delete", "add"]
+    kind: Literal["get", "put", "delete", "add", "max"]
     key: bytes
     value: bytes | None = None
-    by: int = 0
+    by: int = 0  # For max, this is `to`.
     ttl: int | None = None
     keep_ttl: bool = False
     sum: bool = True
+    at_least: int | None = None
+    at_most: int | None = None
+    delete_at_zero: bool = False
 
     @staticmethod
     def get(key: Data) -> Op:
@@ -83,11 +86,37 @@ class Op:
         return Op("delete", checked_key(key))
 
     @staticmethod
-    def add(key: Data, by: int = 1, *, ttl: int | None = None, sum: bool = True) -> Op:
+    def add(
+        key: Data,
+        by: int = 1,
+        *,
+        ttl: int | None = None,
+        sum: bool = True,
+        at_least: int | None = None,
+        at_most: int | None = None,
+        delete_at_zero: bool = False,
+    ) -> Op:
         """With `sum=False`, its result is None, and it does not wait for other such adds."""
-        by = checked_int("the number to add", by, COUNTER_MIN, COUNTER_MAX)
+        by = _checked_counter("the number to add", by)
         seconds = None if ttl is None else checked_ttl(ttl)
-        return Op("add", checked_key(key), by=by, ttl=seconds, sum=sum)
+        low = None if at_least is None else _checked_counter("at_least", at_least)
+        high = None if at_most is None else _checked_counter("at_most", at_most)
+        if low is not None and high is not None and low > high:
+            raise InvalidRequest("at_least must not be above at_most")
+        if delete_at_zero and seconds:
+            raise InvalidRequest("delete_at_zero and ttl exclude each other")
+        return Op(
+            "add", checked_key(key), by=by, ttl=seconds, sum=sum, at_least=low, at_most=high,
+            delete_at_zero=bool(delete_at_zero),
+        )
+
+    @staticmethod
+    def max(key: Data, to: int) -> Op:
+        return Op("max", checked_key(key), by=_checked_counter("the number of max", to))
+
+
+def _checked_counter(name: str, number: int) -> int:
+    return checked_int(name, number, COUNTER_MIN, COUNTER_MAX)
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +171,14 @@ def _operation(op: Op) -> Json:
     fields = key_fields(op.key, op.value, op.ttl)
     if op.kind == "add":
         fields["by"] = str(op.by)
+    if op.kind == "max":
+        fields["to"] = str(op.by)
+    if op.at_least is not None:
+        fields["at_least"] = str(op.at_least)
+    if op.at_most is not None:
+        fields["at_most"] = str(op.at_most)
+    if op.delete_at_zero:
+        fields["delete_at_zero"] = True
     if not op.sum:
         fields["sum"] = False
     if op.keep_ttl:

@@ -39,7 +39,7 @@ AVOID_AFTER_STALL_SECONDS = 30
 AVOID_SECONDS_MAX = 600
 TRIAL_SECONDS = 30
 
-STORED_CODES = ("precondition_failed", "not_a_number", "overflow")
+STORED_CODES = ("precondition_failed", "not_a_number", "overflow", "out_of_bounds")
 PERMANENT_CODES = ("no_space", "idempotency_key_expired", "response_expired")
 ERRORS_OF_STATUSES: dict[int, type[errors.Error]] = {
     401: errors.Unauthenticated,
@@ -53,6 +53,7 @@ ERRORS_OF_STATUSES: dict[int, type[errors.Error]] = {
 ERRORS_OF_CODES: dict[str, type[errors.Error]] = {
     "feed_in_use": errors.FeedInUse,
     "feed_taken_over": errors.FeedTakenOver,
+    "out_of_bounds": errors.ConditionFailed,
     "snapshot_expired": errors.SnapshotExpired,
 }
 

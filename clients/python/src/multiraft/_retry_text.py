@@ -11,8 +11,9 @@ from .errors import InvalidRequest
 
 # All other calls are sent as a transaction.
 PLAIN_CALLS = ("put", "delete", "delete_prefix", "delete_span")
+OPERATIONS = ("get", "put", "delete", "add", "max")
 FORMAT = re.compile(
-    r"retry1\.(put|delete|delete_prefix|delete_span|put_keep_ttl|add|txn|batch|transact)"
+    r"retry1\.(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|txn|batch|transact)"
     r"\.([\w-]{1,128})\.([0-9a-f]{16}|)\.([1-9]\d{0,18}|)\.([\w-]{1,128})\.([1-9]\d{11,13})"
     r"\.([\w-]*)\.([1-9]\d{0,7}|)\.([1-9]\d{0,19}|absent|)\.([\w-]*)",
     re.ASCII,
@@ -81,9 +82,9 @@ def _is_valid(write: Write) -> bool:
     body = parse_object(write.body) or {}
     for operation in body.get("then", []) + body.get("else", []):
         ((kind, fields),) = operation.items()
-        if kind not in ("get", "put", "delete", "add") or not decode_base64(fields["key_base64"]):
+        if kind not in OPERATIONS or not decode_base64(fields["key_base64"]):
             return False
-    is_single = write.call in ("add", "put_keep_ttl")
+    is_single = write.call in ("add", "max", "put_keep_ttl")
     return has_writes(body) and (not is_single or len(body["then"]) == 1)
 
 

@@ -11,7 +11,15 @@ from ._footprint import Footprint, Use, span_of
 from ._keys import LINEARIZABLE, LOCAL, Keys
 from ._lock import Lease
 from ._operations import BYTES_MAX, ITEMS_MAX, Compare, Op, checked_list, too_many_items
-from ._own_writes import combined, is_relative, item_after
+from ._own_writes import (
+    Writes,
+    appended,
+    changes_counter,
+    deletes_at_zero,
+    item_after,
+    may_delete,
+    needs_stored,
+)
 from ._read_set import ReadSet, Scanned
 from ._refresh import Refreshed
 from ._span import Span
@@ -34,8 +42,9 @@ class Run:
         self.has_used_refreshed = False
         self.hook_seconds = 0.0
         self.reads = ReadSet()
-        self.writes: dict[bytes, Op] = {}
+        self.writes: dict[bytes, Writes] = {}
         self.interruption: Exception | None = None  # What a signal handler has raised in a read.
+        self._write_count = 0
         self._begun_with_add: set[bytes] = set()
         self._leases: list[Lease] = []
         self._requests = 0
@@ -51,7 +60,7 @@ class Run:
     def check_room(self, new_items: int = 0) -> None:
         if self._has_ended:
             raise InvalidRequest("a transaction cannot be used after its function has returned")
-        if len(self.reads.etags) + len(self.writes) + new_items > ITEMS_MAX:
+        if len(self.reads.etags) + self._write_count + new_items > ITEMS_MAX:
             self._refuse(too_many_items())
 
     async def fetch(self, read: Awaitable[T], subject: list[bytes] | Scanned) -> T:
@@ -71,8 +80,7 @@ class Run:
         unread = [
             key
             for key in dict.fromkeys(keys)
-            if key not in self.reads.items
-            and (key not in self.writes or is_relative(self.writes[key]))
+            if key not in self.reads.items and needs_stored(self.writes.get(key, ()))
         ]
         self.check_room(sum(key not in self.reads.etags for key in unread))
         for key in filter(self.refreshed.knows, unread):
@@ -82,26 +90,30 @@ class Run:
 
     async def get(self, key: Data) -> Item | None:
         key = checked_key(key)
-        write = self.writes.get(key)
+        writes = self.writes.get(key, ())
         if self._unread([key]):
             read = self.keys.get(key, self.deadline, self.consistency)
             self.reads.note(key, await self.fetch(read, [key]))
-        return item_after(write, self.reads.items.get(key))
+        return item_after(writes, self.reads.items.get(key))
 
     async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         wanted = [checked_key(key) for key in checked_list("keys", keys)]
-        writes = [self.writes.get(key) for key in wanted]
+        writes = [self.writes.get(key, ()) for key in wanted]
         if unread := self._unread(wanted):
             items = await self.fetch(self.keys.get_many(unread, self.deadline), unread)
             for key, item in zip(unread, items):
                 self.reads.note(key, item)
-        return [item_after(write, self.reads.items.get(key)) for key, write in zip(wanted, writes)]
+        return [item_after(own, self.reads.items.get(key)) for key, own in zip(wanted, writes)]
 
     def write(self, write: Op) -> None:
-        self.check_room(write.key not in self.writes)
-        if write.kind == "add" and write.key not in self.writes:
+        self.check_room()
+        earlier = self.writes.get(write.key, ())
+        writes = appended(earlier, write)
+        self.check_room(len(writes) - len(earlier))
+        if write.kind == "add" and not earlier:
             self._begun_with_add.add(write.key)
-        self.writes[write.key] = combined(self.writes.get(write.key), write)
+        self.writes[write.key] = writes
+        self._write_count += len(writes) - len(earlier)
 
     def require(self, lock: object) -> None:
         self.check_room()
@@ -126,12 +138,13 @@ class Run:
             )
 
     def operations(self) -> list[Op]:
-        sizes = [len(write.value or b"") for write in self.writes.values()]
-        key_bytes = sum(map(len, [*self.reads.etags, *self.writes]))
+        operations = [write for writes in self.writes.values() for write in writes]
+        sizes = [len(write.value or b"") for write in operations]
+        key_bytes = sum(map(len, [*self.reads.etags, *(write.key for write in operations)]))
         if key_bytes + sum(sizes) - max(sizes, default=0) > BYTES_MAX:
             detail = "a transaction may have at most 4 MiB besides its largest value"
             raise InvalidRequest(detail, "too_large")
-        return list(self.writes.values())
+        return operations
 
     async def commit(self, operations: list[Op]) -> bool:
         """Returns False, and writes nothing, if something has changed since it was read."""
@@ -162,7 +175,8 @@ class Run:
         if write.kind == "add" and write.key not in self.reads.etags and self.keys.group is None:
             return [replace(write, sum=False)]
         # A node lets keep_ttl without ttl create only a key that is compared or written before.
-        if not write.keep_ttl or write.ttl or write.key in self.reads.etags:
+        is_first = write is self.writes[write.key][0]
+        if not (write.keep_ttl and is_first) or write.ttl or write.key in self.reads.etags:
             return [write]
         if any(scan.span.start <= write.key < scan.span.end for scan in self.reads.scans):
             return [replace(write, keep_ttl=False)]  # The count proves that the key is missing.
@@ -186,7 +200,7 @@ class Run:
         """It lacks the required locks, because reserving one would delay its renewal."""
         used = self.reads.footprint()
         for op in operations:
-            used.note(op.key, Use.ADD if op.kind == "add" else Use.WRITE)
+            used.note(op.key, Use.ADD if changes_counter(op) else Use.WRITE)
         return used
 
     def waits(self) -> list[Wait]:
@@ -217,15 +231,16 @@ class Scan:
         self._left = math.inf if limit is None else checked_int("limit", limit, 0)
         written = sorted(filter(span.has, run.writes), reverse=reverse)
         self._own = deque(run.writes[key] for key in written)
-        known, rest = run.refreshed.scan(span, reverse, keys_only)
+        self._has_values = not keys_only or any(map(deletes_at_zero, self._own))
+        known, rest = run.refreshed.scan(span, reverse, not self._has_values)
         run.has_used_refreshed |= rest != span
         self._stored = deque(known)
         # Each deletion may hide a stored key. With this limit, the pages therefore run out only at
         # the end of the span, or after the limit of the scan or of the transaction is reached.
-        wanted = min(self._left + sum(each.kind == "delete" for each in self._own), ITEMS_MAX + 1)
+        wanted = min(self._left + sum(map(may_delete, self._own)), ITEMS_MAX + 1)
         missing = max(int(wanted) - len(known), 0)
-        self._pages = run.keys.pages(rest, missing, reverse, keys_only, run.consistency)
-        self._passed = Scanned(has_values=not keys_only)
+        self._pages = run.keys.pages(rest, missing, reverse, not self._has_values, run.consistency)
+        self._passed = Scanned(has_values=self._has_values)
         run.reads.scans.append(self._passed)
 
     async def next(self) -> Item | None:
@@ -235,21 +250,21 @@ class Scan:
             while not self._stored and self._pages.has_more():
                 self._stored.extend(await run.fetch(self._pages.next(run.deadline), self._passed))
             stored = self._stored[0] if self._stored else None
-            write = self._own[0] if self._own else None
+            write = self._own[0][0] if self._own else None
             heads = [each.key for each in (stored, write) if each]
             if not heads:
                 self._passed.span = span
                 break
             key = max(heads) if self._reverse else min(heads)
             stored = self._stored.popleft() if stored and stored.key == key else None
-            write = self._own.popleft() if write and write.key == key else None
+            writes = self._own.popleft() if write and write.key == key else ()
             if stored:
                 run.check_room(key not in run.reads.etags)
-                run.reads.note(key, stored, has_value=not self._keys_only)
+                run.reads.note(key, stored, has_value=self._has_values)
                 self._passed.count += 1
             passed = (key, span.end) if self._reverse else (span.start, key + b"\0")
             self._passed.span = Span(*passed)
-            if item := item_after(write, stored, self._keys_only):
+            if item := item_after(writes, stored, self._keys_only):
                 self._left -= 1
                 return item
         return None
@@ -275,9 +290,28 @@ class BaseTransaction:
         """Deletes the key when the transaction commits."""
         self._run.write(Op.delete(key))
 
-    def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> None:
-        """Adds to a counter at the commit. This causes no conflict unless you also read the key."""
-        self._run.write(Op.add(key, by, ttl=ttl))
+    def add(
+        self,
+        key: Data,
+        by: int = 1,
+        *,
+        ttl: int | None = None,
+        at_least: int | None = None,
+        at_most: int | None = None,
+        delete_at_zero: bool = False,
+    ) -> None:
+        """Adds to a counter at the commit. This causes no conflict unless you also read the key.
+
+        If the sum would cross a bound, transact() raises ConditionFailed, and writes nothing.
+        """
+        add = Op.add(
+            key, by, ttl=ttl, at_least=at_least, at_most=at_most, delete_at_zero=delete_at_zero
+        )
+        self._run.write(add)
+
+    def max(self, key: Data, to: int) -> None:
+        """Raises a counter to `to` at the commit. Like add(), this causes no conflict."""
+        self._run.write(Op.max(key, to))
 
     def require(self, lock: AnyLock) -> None:
         """Commits only while the lock is held. Otherwise transact() raises LockLost."""

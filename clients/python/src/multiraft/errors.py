@@ -16,7 +16,7 @@ class Error(Exception):
 
 
 class ConditionFailed(Error):
-    """`if_match` or `if_absent` did not hold, or a lock is taken."""
+    """`if_match`, `if_absent` or the bound of an add did not hold, or a lock is taken."""
 
 
 class LockTaken(ConditionFailed):

@@ -34,6 +34,10 @@ type request struct {
 	Timeout, TTL, Wait, Seconds, Pause         *float64
 	CancelAfter                                *float64        `json:"cancel_after"`
 	By                                         int64           `json:"by,string"`
+	Number                                     int64           `json:"number,string"`
+	AtLeast                                    *int64          `json:"at_least,string"`
+	AtMost                                     *int64          `json:"at_most,string"`
+	DeleteAtZero                               bool            `json:"delete_at_zero"`
 	IfMatch                                    *multiraft.ETag `json:"if_match,string"`
 	IfAbsent                                   bool            `json:"if_absent"`
 	Reverse, Initial, Status, Write, Catch     bool
@@ -189,6 +193,15 @@ func (r *request) writeOptions() (options []multiraft.WriteOption) {
 	if r.KeepTTL {
 		options = append(options, multiraft.KeepTTL())
 	}
+	if r.AtLeast != nil {
+		options = append(options, multiraft.AtLeast(*r.AtLeast))
+	}
+	if r.AtMost != nil {
+		options = append(options, multiraft.AtMost(*r.AtMost))
+	}
+	if r.DeleteAtZero {
+		options = append(options, multiraft.DeleteAtZero())
+	}
 	if r.IfAbsent {
 		options = append(options, multiraft.IfAbsent())
 	}
@@ -223,8 +236,10 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "delete":
 		return r.db().Delete(ctx, key, r.writeOptions()...)
 	case "add":
-		sum, err := r.db().Add(ctx, key, r.By)
+		sum, err := r.db().Add(ctx, key, r.By, r.writeOptions()...)
 		return fmt.Sprint(sum), err
+	case "max":
+		return nil, r.db().Max(ctx, key, r.Number)
 	case "scan":
 		return r.collect(r.itemReader().Scan(ctx, r.scanOptions()))
 	case "get_many":

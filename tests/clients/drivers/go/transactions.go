@@ -59,6 +59,8 @@ func operations(steps []request) (ops []multiraft.Op) {
 				add = add.WithoutSum()
 			}
 			ops = append(ops, add)
+		case "max":
+			ops = append(ops, multiraft.OpMax(key, step.Number))
 		}
 	}
 	return ops
@@ -169,6 +171,8 @@ func (r *request) take(txn *multiraft.Txn) (read any, err error) {
 		err = txn.Delete(key)
 	case "add":
 		err = txn.Add(key, r.By, r.writeOptions()...)
+	case "max":
+		err = txn.Max(key, r.Number)
 	case "require":
 		err = txn.Require(load[multiraft.Lock](&locks, r.Name))
 	}

@@ -91,7 +91,7 @@ async def run_steps(db: Any, steps: list[Json], local: bool = False) -> Json:
                     reads.append(await result_of(txn.get_many(**given)))
                 case "scan":
                     reads.append(await scan(txn, **given))
-                case "put" | "delete" | "add":
+                case "put" | "delete" | "add" | "max":
                     getattr(txn, op)(**given)
                 case "require":
                     txn.require(named[given["name"]])
@@ -179,7 +179,7 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
     match op:
         case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix" | "delete_span":
             return await result_of(getattr(db, op)(**given))
-        case "put" | "add" | "retry":
+        case "put" | "add" | "max" | "retry":
             return shown(await result_of(getattr(db, op)(**given)))
         case "scan":
             return await scan(db, **given)
@@ -232,8 +232,10 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
 def from_json(fields: Json) -> Json:
     for name in fields.keys() & {"key", "value", "prefix", "start", "end", "from", "to"}:
         fields[name] = base64.b64decode(fields[name])
-    for name in fields.keys() & {"if_match", "by", "etag"}:
+    for name in fields.keys() & {"if_match", "by", "etag", "at_least", "at_most"}:
         fields[name] = int(fields[name])
+    if "number" in fields:
+        fields["to"] = int(fields.pop("number"))
     if "keys" in fields:
         fields["keys"] = [base64.b64decode(key) for key in fields["keys"]]
     return fields

@@ -57,9 +57,16 @@ async function scan(source, { prefix, start, end, limit, reverse, keys_only, tak
 /** A snapshot refuses the option, even if it is undefined. */
 const near = (local) => local && { local };
 
-function toOp({ op, key, value, ttl, keep_ttl, by, sum }) {
+const addOptions = ({ ttl, at_least, at_most, delete_at_zero }) => ({
+  ttl, atLeast: at_least && BigInt(at_least), atMost: at_most && BigInt(at_most),
+  deleteAtZero: delete_at_zero,
+});
+
+function toOp(step) {
+  const { op, key, value, ttl, keep_ttl, by, sum, number } = step;
   if (op === "put") return { put: { key, value, ttl, keepTtl: keep_ttl } };
-  return { [op]: op === "add" ? { key, by: BigInt(by), ttl, sum } : { key } };
+  if (op === "max") return { max: { key, to: BigInt(number) } };
+  return { [op]: op === "add" ? { key, by: BigInt(by), sum, ...addOptions(step) } : { key } };
 }
 
 async function takeStep(db, txn, step, { runs, reads }) {
@@ -71,7 +78,8 @@ async function takeStep(db, txn, step, { runs, reads }) {
   if (op === "scan") reads.push(await scan(txn, step));
   if (op === "put") txn.put(key, value, { ttl, keepTtl: step.keep_ttl });
   if (op === "delete") txn.delete(key);
-  if (op === "add") txn.add(key, BigInt(step.by), { ttl });
+  if (op === "add") txn.add(key, BigInt(step.by), addOptions(step));
+  if (op === "max") txn.max(key, BigInt(step.number));
   if (op === "require") txn.require(locks.get(step.name));
   if (op === "interfere") await (value ? db.put(key, value) : db.delete(key));
   if (op === "abort") throw ABORTED;
@@ -89,7 +97,9 @@ const operations = {
   put: (db, { key, value, ttl, keep_ttl, if_match, if_absent, signal }) =>
     db.put(key, value, { ttl, keepTtl: keep_ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
   delete: (db, { key, if_match, signal }) => db.delete(key, { ifMatch: if_match, signal }),
-  add: (db, { key, by, signal }) => db.add(key, BigInt(by), { signal }),
+  add: (db, { key, by, signal, ...rest }) =>
+    db.add(key, BigInt(by), { ...addOptions(rest), signal }),
+  max: (db, { key, number, signal }) => db.max(key, BigInt(number), { signal }),
   load,
   scan: (db, request) => scan(db, request, { ...near(request.local), signal: request.signal }),
   count: (db, { prefix, start, end, signal }) => db.count({ prefix, start, end, signal }),
