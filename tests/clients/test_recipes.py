@@ -14,8 +14,8 @@ import pytest
 import recipes
 from harness import ROOT, STEADY, eventually
 
-BOUNDARIES = ["jobs/input/", "users/city/Oslo/3", "users/email/", "users/id/"]
-users, jobs = recipes.load("users"), recipes.load("jobs")
+BOUNDARIES = ["files/used/", "jobs/input/", "users/city/Oslo/3", "users/email/", "users/id/"]
+users, quota, jobs = map(recipes.load, ("users", "quota", "jobs"))
 
 
 @pytest.fixture(scope="module")
@@ -30,7 +30,7 @@ def node(new_shared_cluster):
 def db(node):
     with multiraft.Client([node.url], timeout=120) as client:
         yield client
-        for prefix in "jobs/", "users/":
+        for prefix in "files/", "jobs/", "users/":
             client.delete_prefix(prefix)
 
 
@@ -110,6 +110,21 @@ def test_Listing_HasEachUserOnce_WhileTheyMove(db):
                      for each in chance.sample(ids, 3)]
             assert sorted(db.transact(lambda txn: ids_in(txn, *cities))) == ids
             assert all(move.result() for move in moves)
+
+
+def test_Quota_IsFilledExactly_AndLetsATenantAboveItShrink(db):
+    def store(name, size, limit=100):
+        with contextlib.suppress(multiraft.ConditionFailed):
+            db.transact(lambda txn: quota.save(txn, "ada", name, bytes(size), limit))
+            return name
+
+    with ThreadPoolExecutor(16) as pool:
+        names = list(filter(None, pool.map(lambda number: store(str(number), 5), range(48))))
+    assert (len(names), db.count("files/data/"), db.get("files/used/ada").text) == (20, 20, "100")
+    assert not store(names[0], 6) and store(names[0], 5) and store(names[0], 4, limit=10)
+    assert store(names[1], 6)
+    db.transact(lambda txn: [quota.remove(txn, "ada", name) for name in (*names, "missing")])
+    assert [item.text for item in db.scan("files/")] == ["0"]
 
 
 def test_SixteenWorkers_RarelyClaimTheSameJob(db, monkeypatch):
