@@ -126,6 +126,74 @@ def check_shop(items: dict[str, str]) -> dict[str, int]:
     return orders
 
 
+class Files(Invariants):
+    """The quota is exact, and the directory has the time of the latest create.
+
+    A file is named by its tick, which is the time of its create.
+    """
+
+    LIMIT = 12
+
+    def __init__(self) -> None:
+        self.possible: set[int] = set()  # The files that may exist.
+        self.certain: set[int] = set()
+        # For each open create, all other files that may have existed while it ran.
+        self.rivals: dict[int, set[int]] = {}
+        self.latest_applied = self.latest_possible = self.modified = 0
+
+    def creating(self, tick: int) -> None:
+        for rivals in self.rivals.values():
+            rivals.add(tick)
+        self.rivals[tick] = set(self.possible)
+        self.possible.add(tick)
+
+    def created(self, tick: int, outcome: str) -> None:
+        rivals = self.rivals.pop(tick)
+        if outcome == "refused":
+            require(len(rivals) >= self.LIMIT,
+                    f"a create is refused although there are at most {len(rivals)} files")
+        if outcome in ("refused", NOT_APPLIED):
+            self.possible.remove(tick)
+            return
+        self.latest_possible = max(self.latest_possible, tick)
+        if outcome == APPLIED:
+            self.certain.add(tick)
+            self.latest_applied = max(self.latest_applied, tick)
+            require(len(self.certain) <= self.LIMIT, f"{len(self.certain)} files exceed the quota")
+
+    def removing(self, tick: int) -> None:
+        self.certain.discard(tick)
+
+    def removed(self, tick: int) -> None:
+        self.possible.discard(tick)
+
+    def audit(self, items: dict[str, str]) -> None:
+        _, modified = check_files(items)
+        require(modified >= self.modified,
+                f"the directory's time falls from {self.modified} to {modified}")
+        self.modified = modified
+
+    def closed(self, items: dict[str, str]) -> None:
+        self.audit(items)
+        ticks, modified = check_files(items)
+        require(self.certain <= ticks <= self.possible,
+                f"the files are {sorted(ticks)} instead of {sorted(self.certain)}")
+        require(self.latest_applied <= modified <= self.latest_possible,
+                f"the directory's time is {modified} instead of {self.latest_applied}")
+        self.is_complete = True
+
+
+def check_files(items: dict[str, str]) -> tuple[set[int], int]:
+    """Compares the counters of one state with its files. Returns their ticks, and the time."""
+    ticks = {int(key.split("/")[-1]) for key in items if key.startswith("files/data/")}
+    used, modified = (int(items.get(key, 0)) for key in ("files/used/drill", "files/modified"))
+    require(used == len(ticks) <= Files.LIMIT,
+            f"the quota of {Files.LIMIT} has counted {used} of {len(ticks)} files")
+    require(all(tick <= modified for tick in ticks),
+            f"the directory's time is {modified}, but it has the files {sorted(ticks)}")
+    return ticks, modified
+
+
 def check_export(items: dict[str, str]) -> None:
     """An export of the bank, which was taken while its tellers were working."""
     branches: dict[str, list[int]] = collections.defaultdict(list)
@@ -146,6 +214,7 @@ def check_restored(items: dict[str, bytes]) -> None:
 
     check_export(under("bank/"))
     check_shop(under("shop/"))
+    check_files(under("files/"))
     balances = [int(value) for key, value in under("ledger/").items() if key != "ledger/entry"]
     require(sum(balances) == Ledger.TOTAL, f"a restored ledger has the balances {balances}")
     records = under("users/id/")

@@ -56,6 +56,17 @@ def shop_closed(revenue, *prices):
     return fact("closed", items=items | counters)
 
 
+def creates(*ticks, outcome="applied"):
+    return [each for tick in ticks
+            for each in (fact("creating", tick=tick), fact("created", tick=tick, outcome=outcome))]
+
+
+def files(name, ticks, modified, used=None):
+    items = {f"files/data/drill/ada/{tick}": "x" for tick in ticks}
+    counters = {"files/used/drill": str(used or len(ticks)), "files/modified": str(modified)}
+    return fact(name, items=items | counters)
+
+
 SUBMITTED = fact("submitted", job="1", outcome="applied")
 FINISHED = fact("finished", job="1", worker="ada")
 REVISED = fact("revised", key="k", outcome="applied")
@@ -77,11 +88,24 @@ ALLOWED = {
     "shop": [ordered(1, 2), ordered(2, None, "unknown"), ordered(3, None, "unknown"),
              ordered(4, None, "not_applied"), fact("audit", revenue=2, sales=[2, 0]),
              shop_closed(5, 2, 3)],
+    "files": [*creates(*range(1, 12)), *creates(12, outcome="unknown"), fact("creating", tick=13),
+              fact("removing", tick=1), fact("removed", tick=1),
+              fact("created", tick=13, outcome="refused"), files("audit", range(2, 13), 12),
+              files("closed", range(2, 13), 12)],
     "etcd": [incremented(0), fact("watched", value=1), fact("watched", value=2),
              incremented(2, attempts=2), fact("stopped")],
 }
 
 VIOLATIONS = [
+    ("files", "13 files exceed", creates(*range(1, 14))),
+    ("files", "at most 11 files", creates(*range(1, 12)) + creates(12, outcome="refused")),
+    ("files", "counted 2 of 1", [files("audit", [1], 1, used=2)]),
+    ("files", "counted 13 of 13", [files("audit", range(13), 13)]),
+    ("files", "but it has the files", [files("audit", [1, 2], 1)]),
+    ("files", "falls from 2 to 1", [files("audit", [1], 2), files("audit", [1], 1)]),
+    ("files", "the files are", [*creates(1, 2), files("closed", [2], 2)]),
+    ("files", "is 2 instead of 1", [*creates(1), *creates(2, outcome="not_applied"),
+                                    files("closed", [1], 2)]),
     ("shop", "but the clerks have", [fact("audit", revenue=3, sales=[2, 0])]),
     ("shop", "falls from 2 to 0", [fact("audit", revenue=2, sales=[2]),
                                    fact("audit", revenue=0, sales=[0])]),
@@ -158,7 +182,8 @@ def test_Export_WithHalfATransferOrWithoutABranch_IsRejected():
 
 @pytest.mark.parametrize("half", [
     {"bank/0/1": b"900"}, {"ledger/0": b"2900"}, {"users/city/Rome/1": b"1"},
-    {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}, {"shop/orders/ada/1": b"2"}])
+    {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}, {"shop/orders/ada/1": b"2"},
+    {"files/used/drill": b"1"}])
 def test_RestorePoint_WithHalfATransaction_IsRejected(half):
     items = {f"bank/{account}/{branch}": b"1000" for account in range(3) for branch in range(8)}
     items |= {

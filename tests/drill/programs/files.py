@@ -1,0 +1,90 @@
+"""Writers fill the manual's hard quota, and each create raises the time of their one directory."""
+
+import contextlib
+import itertools
+import threading
+from functools import partial
+
+import multiraft
+import recipes
+from reporting import announce_ready, call, report, stopping
+
+TENANT, MODIFIED, LIMIT = "drill", "files/modified", 12
+WRITERS = ("ada", "bob", "cy")
+PAUSE_S, AUDIT_PAUSE_S, PROBE_TIMEOUT_S = 0.5, 2, 2
+
+quota = recipes.load("quota")
+ticks = itertools.count(1)  # The time of the directory, which no clock can disturb.
+
+
+def wait_for_upgrade(db: multiraft.Client) -> None:
+    """Bounds need cluster version 7. Until then, a read shows that the application is alive."""
+    with multiraft.Client(timeout=PROBE_TIMEOUT_S) as impatient:
+        while not stopping.is_set():
+            with contextlib.suppress(multiraft.Error):
+                impatient.max(MODIFIED, 0)
+                return
+            with call("wait for the upgrade"):
+                db.get(MODIFIED)
+            stopping.wait(PAUSE_S)
+
+
+def create(db: multiraft.Client, name: str, tick: int) -> bool:
+    def function(txn: multiraft.Transaction) -> None:
+        quota.save(txn, TENANT, name, b"x", LIMIT)
+        txn.max(MODIFIED, tick)
+
+    try:
+        db.transact(function)
+    except multiraft.ConditionFailed as error:
+        if error.code != "out_of_bounds":
+            raise
+        return False
+    return True
+
+
+def write(db: multiraft.Client, writer: str) -> None:
+    """After a refusal it removes its oldest file, so the counter stays near its bound."""
+    own: list[str] = []
+    while not stopping.wait(PAUSE_S):
+        tick, is_refused = next(ticks), False
+        name = f"{writer}/{tick}"
+        report(fact="creating", tick=tick)
+        with call("create") as result:
+            is_refused = not create(db, name, tick)
+        report(fact="created", tick=tick, outcome="refused" if is_refused else result.outcome)
+        if not is_refused:
+            own.append(name)
+        elif own:
+            report(fact="removing", tick=int(own[0].split("/")[1]))
+            with call("remove") as result:
+                db.transact(partial(quota.remove, tenant=TENANT, name=own[0]))
+            if result.outcome == "applied":
+                report(fact="removed", tick=int(own.pop(0).split("/")[1]))
+
+
+def state_of(db: multiraft.Client) -> dict[str, str]:
+    return db.transact(lambda txn: {item.key.decode(): item.text for item in txn.scan("files/")})
+
+
+def audit(db: multiraft.Client) -> None:
+    while not stopping.wait(AUDIT_PAUSE_S):
+        with call("audit"):
+            report(fact="audit", items=state_of(db))
+
+
+def main() -> None:
+    with multiraft.Client() as db:
+        announce_ready()
+        wait_for_upgrade(db)
+        threads = [threading.Thread(target=write, args=(db, writer)) for writer in WRITERS]
+        threads.append(threading.Thread(target=audit, args=[db]))
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        report(fact="closed", items=state_of(db))
+
+
+if __name__ == "__main__":
+    main()
