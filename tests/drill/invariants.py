@@ -167,15 +167,15 @@ class Files(Invariants):
     def removed(self, tick: int) -> None:
         self.possible.discard(tick)
 
-    def audit(self, items: dict[str, str]) -> None:
-        _, modified = check_files(items)
+    def audit(self, used: int, modified: int) -> None:
+        require(0 <= used <= self.LIMIT, f"the quota of {self.LIMIT} has counted {used} files")
         require(modified >= self.modified,
                 f"the directory's time falls from {self.modified} to {modified}")
         self.modified = modified
 
     def closed(self, items: dict[str, str]) -> None:
-        self.audit(items)
         ticks, modified = check_files(items)
+        self.audit(len(ticks), modified)
         require(self.certain <= ticks <= self.possible,
                 f"the files are {sorted(ticks)} instead of {sorted(self.certain)}")
         require(self.latest_applied <= modified <= self.latest_possible,

@@ -61,10 +61,10 @@ def creates(*ticks, outcome="applied"):
             for each in (fact("creating", tick=tick), fact("created", tick=tick, outcome=outcome))]
 
 
-def files(name, ticks, modified, used=None):
+def files_closed(ticks, modified, used=None):
     items = {f"files/data/drill/ada/{tick}": "x" for tick in ticks}
     counters = {"files/used/drill": str(used or len(ticks)), "files/modified": str(modified)}
-    return fact(name, items=items | counters)
+    return fact("closed", items=items | counters)
 
 
 SUBMITTED = fact("submitted", job="1", outcome="applied")
@@ -90,8 +90,8 @@ ALLOWED = {
              shop_closed(5, 2, 3)],
     "files": [*creates(*range(1, 12)), *creates(12, outcome="unknown"), fact("creating", tick=13),
               fact("removing", tick=1), fact("removed", tick=1),
-              fact("created", tick=13, outcome="refused"), files("audit", range(2, 13), 12),
-              files("closed", range(2, 13), 12)],
+              fact("created", tick=13, outcome="refused"), fact("audit", used=11, modified=12),
+              files_closed(range(2, 13), 12)],
     "etcd": [incremented(0), fact("watched", value=1), fact("watched", value=2),
              incremented(2, attempts=2), fact("stopped")],
 }
@@ -99,13 +99,14 @@ ALLOWED = {
 VIOLATIONS = [
     ("files", "13 files exceed", creates(*range(1, 14))),
     ("files", "at most 11 files", creates(*range(1, 12)) + creates(12, outcome="refused")),
-    ("files", "counted 2 of 1", [files("audit", [1], 1, used=2)]),
-    ("files", "counted 13 of 13", [files("audit", range(13), 13)]),
-    ("files", "but it has the files", [files("audit", [1, 2], 1)]),
-    ("files", "falls from 2 to 1", [files("audit", [1], 2), files("audit", [1], 1)]),
-    ("files", "the files are", [*creates(1, 2), files("closed", [2], 2)]),
+    ("files", "counted 2 of 1", [files_closed([1], 1, used=2)]),
+    ("files", "counted 13 of 13", [files_closed(range(13), 13)]),
+    ("files", "but it has the files", [files_closed([1, 2], 1)]),
+    ("files", "falls from 2 to 1", [fact("audit", used=1, modified=2), files_closed([1], 1)]),
+    ("files", "counted 13 files", [fact("audit", used=13, modified=13)]),
+    ("files", "the files are", [*creates(1, 2), files_closed([2], 2)]),
     ("files", "is 2 instead of 1", [*creates(1), *creates(2, outcome="not_applied"),
-                                    files("closed", [1], 2)]),
+                                    files_closed([1], 2)]),
     ("shop", "but the clerks have", [fact("audit", revenue=3, sales=[2, 0])]),
     ("shop", "falls from 2 to 0", [fact("audit", revenue=2, sales=[2]),
                                    fact("audit", revenue=0, sales=[0])]),

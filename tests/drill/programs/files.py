@@ -11,7 +11,7 @@ from reporting import announce_ready, call, report, stopping
 
 TENANT, MODIFIED, LIMIT = "drill", "files/modified", 12
 WRITERS = ("ada", "bob", "cy")
-PAUSE_S, AUDIT_PAUSE_S, PROBE_TIMEOUT_S = 0.5, 2, 2
+PAUSE_S, AUDIT_PAUSE_S, PROBE_TIMEOUT_S = 1, 2, 2
 
 quota = recipes.load("quota")
 ticks = itertools.count(1)  # The time of the directory, which no clock can disturb.
@@ -63,14 +63,13 @@ def write(db: multiraft.Client, writer: str) -> None:
                 report(fact="removed", tick=int(own.pop(0).split("/")[1]))
 
 
-def state_of(db: multiraft.Client) -> dict[str, str]:
-    return db.transact(lambda txn: {item.key.decode(): item.text for item in txn.scan("files/")})
-
-
 def audit(db: multiraft.Client) -> None:
+    """It reads only the counters, because a scan would have to wait for its turn among creates."""
     while not stopping.wait(AUDIT_PAUSE_S):
         with call("audit"):
-            report(fact="audit", items=state_of(db))
+            items = db.get_many([f"files/used/{TENANT}", MODIFIED])
+            used, modified = (int(item.value) if item else 0 for item in items)
+            report(fact="audit", used=used, modified=modified)
 
 
 def main() -> None:
@@ -83,7 +82,7 @@ def main() -> None:
             thread.start()
         for thread in threads:
             thread.join()
-        report(fact="closed", items=state_of(db))
+        report(fact="closed", items={item.key.decode(): item.text for item in db.scan("files/")})
 
 
 if __name__ == "__main__":
