@@ -21,7 +21,7 @@ std::optional<AddBounds> refusal_bounds_of(const Transaction& transaction, std::
   const std::optional<CounterRule> values = only ? values_that_refuse(*only) : std::nullopt;
   if (!values) return std::nullopt;
   AddBounds bounds;
-  bounds.require(0, *values, /*with_ttl=*/false);
+  bounds.require(*values, /*with_ttl=*/false);
   return bounds;
 }
 

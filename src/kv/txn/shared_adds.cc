@@ -41,32 +41,31 @@ bool AddBounds::include(const AddBounds& other) {
   has_max |= other.has_max;
   has_ttl |= other.has_ttl;
   deletes_at_zero |= other.deletes_at_zero;
-  keeps_zero_after_rise |= other.keeps_zero_after_rise;
-  keeps_zero_otherwise |= other.keeps_zero_otherwise;
+  keeps_zero |= other.keeps_zero;
   return !__builtin_add_overflow(down, other.down, &down) &&
          !__builtin_add_overflow(up, other.up, &up);
 }
 
-void AddBounds::require(int64_t by, const CounterRule& rule, bool with_ttl) {
-  const bool keeps_zero = !rule.is_max && !rule.deletes_at_zero;
+void AddBounds::require(const CounterRule& rule, bool with_ttl) {
   include({.at_least = rule.at_least,
            .at_most = rule.at_most,
            .has_max = rule.is_max,
            .has_ttl = with_ttl,
            .deletes_at_zero = rule.deletes_at_zero,
-           .keeps_zero_after_rise = keeps_zero && by > 0,
-           .keeps_zero_otherwise = keeps_zero && by <= 0});
+           .keeps_zero = !rule.is_max && !rule.deletes_at_zero});
 }
 
 bool AddBounds::fit(int64_t value, bool expires) const {
-  if (has_max) return !deletes_at_zero && !keeps_zero_after_rise && !keeps_zero_otherwise;
+  if (has_max) return !deletes_at_zero && !keeps_zero;
   AddBounds sums = *this;
   if (!sums.include({value, value}) || sums.down < at_least || sums.up > at_most) return false;
   if (!deletes_at_zero) return true;
-  // Otherwise the order would decide whether the key is deleted in the end, or loses its expiry
-  // time on the way. A counter that never falls below 0 cannot rise to 0.
-  return !has_ttl && !expires && !keeps_zero_otherwise &&
-         (!keeps_zero_after_rise || sums.down >= 0);
+  // The order would decide whether the key loses its expiry time on the way.
+  if (has_ttl || expires) return false;
+  // Watchers see the order of the finishes, and may act on a deletion. So the counter may reach 0
+  // only with the last of these adds, and then whichever that is.
+  const bool avoids_zero = sums.down > 0 || sums.up < 0 || (down == 0 && value == 0);
+  return avoids_zero || (up == 0 && sums.down == 0 && !keeps_zero);
 }
 
 std::optional<AddBounds> add_bounds_of(const Transaction& transaction, std::string_view key) {
@@ -82,7 +81,10 @@ std::optional<AddBounds> add_bounds_of(const Transaction& transaction, std::stri
         return std::nullopt;
       }
     }
-    if (net) bounds.require(net->by, net->rule, net->ttl_seconds > 0);
+    if (!net) continue;
+    // It could delete a counter that is 0 already, unless an earlier add has raised it.
+    if (net->rule.deletes_at_zero && net->by == 0) return std::nullopt;
+    bounds.require(net->rule, net->ttl_seconds > 0);
   }
   return bounds;
 }

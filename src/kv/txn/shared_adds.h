@@ -33,14 +33,12 @@ struct AddBounds {
   bool has_max = false;
   bool has_ttl = false;
   bool deletes_at_zero = false;
-  // -- For the other adds, which would leave a sum of 0 in the key.
-  bool keeps_zero_after_rise = false;
-  bool keeps_zero_otherwise = false;
+  bool keeps_zero = false;  ///< One of them would leave a sum of 0 in the key.
 
   /// Includes adds that may be applied as well. False if the bounds overflow.
   bool include(const AddBounds& other);
   /// Includes the requirements of an add, but not its amount.
-  void require(int64_t by, const CounterRule& rule, bool with_ttl);
+  void require(const CounterRule& rule, bool with_ttl);
   /// True if the adds commute on a counter with this value.
   bool fit(int64_t value, bool expires) const;
 };

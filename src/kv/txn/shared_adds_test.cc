@@ -100,6 +100,7 @@ TEST_P(SharedAddsTest, AnyOrderOfFinishes_HasTheResultsOfTheOrderOfCommits) {
     CounterValue serial;
     std::vector<Held> held;
     for (int step = 0; step < 14 || !held.empty(); ++step) {
+      const bool has_existed = stored().has_value();
       const uint64_t kind = step < 14 ? random.below(6) : 5;
       if (kind < 2) {
         Held locked = lock(draw_adds(random, family));
@@ -120,6 +121,7 @@ TEST_P(SharedAddsTest, AnyOrderOfFinishes_HasTheResultsOfTheOrderOfCommits) {
           ASSERT_EQ(one->commits, apply_in_order(one->adds, serial)) << seed;
         }
       }
+      ASSERT_FALSE(has_existed && !stored() && serial) << "a false deletion in seed " << seed;
     }
     ASSERT_EQ(stored(), serial) << seed;
   }
@@ -173,12 +175,20 @@ TEST_P(SharedAddsTest, Max_SharesOnlyWithMax_AndNeedsANumber) {
   EXPECT_EQ(failure_of({max_of(1)}), "not_a_number");
 }
 
-TEST_P(SharedAddsTest, DeletionAtZero_IsSharedWithRises_UnlessTheKeyExpires) {
+TEST_P(SharedAddsTest, DeletionAtZero_IsShared_UnlessItCouldComeTooEarly) {
   const Operation fall = ruled(-1, {.deletes_at_zero = true});
   run({ruled(2)});
-  const std::vector<Held> all = {lock({fall}), lock({ruled(1)}), lock({fall})};
-  for (const Held& each : all) EXPECT_EQ(each.outcome.code, ResultCode::kApplied);
-  for (const Held& each : all) finish(each, /*commits=*/each.adds[0].by < 0);
+  const Held rise = lock({ruled(1)});
+  const Held refused = lock({ruled(-9, {.at_least = 0, .deletes_at_zero = true})});
+  const Held first = lock({fall});
+  for (const Held* each : {&rise, &refused, &first}) {
+    EXPECT_EQ(each->outcome.code, ResultCode::kApplied);
+  }
+  EXPECT_EQ(lock({fall}).outcome.code, ResultCode::kLocked);
+  finish(rise, /*commits=*/false);
+  finish(refused, /*commits=*/false);
+  finish(lock({fall}));
+  finish(first);
   EXPECT_EQ(stored(), std::nullopt);
 
   ranges_.run("k", encode_put("k", "1", {.ttl_seconds = 60}));

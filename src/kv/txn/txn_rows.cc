@@ -73,7 +73,7 @@ Lock LockRow::in_memory(std::shared_ptr<const Holder> shared_holder, Revision re
   for (const Effect& effect : effects) {
     if (effect.kind != Effect::Kind::kAdd) continue;
     const int64_t by = parse_counter(effect.value).value_or(0);
-    lock.adds.require(by, effect.rule, static_cast<bool>(effect.expires_at));
+    lock.adds.require(effect.rule, static_cast<bool>(effect.expires_at));
     if (effect.rule.is_max) continue;
     lock.adds.down = std::min(lock.adds.down, by);
     lock.adds.up = std::max(lock.adds.up, by);
