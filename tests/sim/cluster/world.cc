@@ -191,7 +191,9 @@ class World {
     http_clients_.end();
     key_watchers_.end();  // Their watches are charged to the same budgets.
     std::string missing;
-    const int64_t limit_ns = 2 * settings_.http_idle_ns() + kReleaseNs;
+    // A timer keeps the rate that its clock had when it was set.
+    const int64_t limit_ns =
+        (2 * settings_.http_idle_ns() + kReleaseNs) / machines_.slowest_clock() * 1000;
     if (machines_.wait([&] { return http_clients_.are_released(missing); }, limit_ns)) return;
     machines_.violate("LEAK: without any client, " + missing);
   }
