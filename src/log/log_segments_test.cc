@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "log/footer.h"
 #include "log/format.h"
+#include "log/segment_maker.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::log {
@@ -351,7 +352,7 @@ TEST(Log_Fault, LittleSpace_IsLeftToTheStateMachines_AndTwoFilesTakeTurns) {
 TEST(Log_Fault, NoSpaceForReusingASegment_HealsByItself) {
   const auto hits = [](std::string_view name) { return CoverageMark::hits_of(name); };
   constexpr std::string_view kNotRetired = "log.segment_retired_later";
-  constexpr std::string_view kNoHeader = "log.no_space_for_the_header_of_a_spare";
+  constexpr std::string_view kNoHeader = "log.no_space_for_a_segment_header";
   const uint64_t not_retired_before = hits(kNotRetired);
   const uint64_t no_header_before = hits(kNoHeader);
   uint64_t operations = 0;  // Counted by the first run, which has no fault.
@@ -381,6 +382,30 @@ TEST(Log_Fault, NoSpaceForReusingASegment_HealsByItself) {
   }
   EXPECT_GT(hits(kNotRetired), not_retired_before);
   EXPECT_GT(hits(kNoHeader), no_header_before);
+}
+
+TEST(Log_Fault, NoSpaceForANewSegment_LeavesNoFileBehind_IfTheRetryUsesASpare) {
+  uint64_t operations = 0;  // Counted by the first run, which has no fault.
+  for (uint64_t nth = 0; nth <= operations; ++nth) {
+    SCOPED_TRACE("operation " + std::to_string(nth));
+    LogHarness h;
+    env::FileSystem& files = h.env().file_system();
+    ASSERT_TRUE(files.create_directories("made"));
+    SegmentMaker maker(h.env(), "made", kSegmentBytesMin, /*log_id=*/1, /*spares_max=*/2);
+    ASSERT_TRUE(maker.mark_end(0));
+    ASSERT_TRUE(maker.prepare(1));
+    const uint64_t before = h.env().disk().operation_count();
+    if (nth > 0) h.env().disk().fail_operation(nth, env::SimFault::kNoSpace);
+    const bool is_made = static_cast<bool>(maker.prepare(2));
+    if (nth == 0) operations = h.env().disk().operation_count() - before;
+    if (is_made) continue;
+    ASSERT_TRUE(maker.retire(1));
+    ASSERT_TRUE(maker.prepare(2));
+    ASSERT_TRUE(maker.prepare(3));
+    const auto names = files.list("made");
+    ASSERT_TRUE(names);
+    EXPECT_THAT(*names, ::testing::Contains(::testing::HasSubstr(".seg")).Times(2));
+  }
 }
 
 }  // namespace

@@ -27,20 +27,23 @@ Result<std::shared_ptr<SegmentFile>> SegmentMaker::prepare(uint64_t id, Need nee
 
 Result<std::shared_ptr<SegmentFile>> SegmentMaker::make_segment(uint64_t id, Need need) {
   Result<std::string> source = recycled_file();
-  const bool recycled = source && !source->empty();
   if (source && source->empty()) source = zeroed_file(id, need);
   if (!source) return source.status();
-  auto segment = name_segment(*source, id);
-  // On copy-on-write file systems even a reused file needs space. It is kept for the next attempt.
-  if (!segment && segment.status().code() == StatusCode::kNoSpace && recycled) {
-    MR_COVERAGE("log.no_space_for_the_header_of_a_spare");
+  if (const Status named = name_segment(*source, id); !named) {
+    // On copy-on-write file systems even the header needs space. The file is kept for the next
+    // attempt, because nothing else would use or delete it before a restart.
+    if (named.code() == StatusCode::kNoSpace) MR_COVERAGE("log.no_space_for_a_segment_header");
     spares_.push_back(*source);
+    return named;
   }
+  env::FileSystem& files = env_.file_system();
+  MR_RETURN_IF_ERROR(files.sync_directory(directory_));
+  auto segment = open(files, path(segment_file_name(id)));
+  if (segment && direct_) MR_RETURN_IF_ERROR(open_directly(files, **segment));
   return segment;
 }
 
-Result<std::shared_ptr<SegmentFile>> SegmentMaker::name_segment(const std::string& source,
-                                                                uint64_t id) {
+Status SegmentMaker::name_segment(const std::string& source, uint64_t id) {
   env::FileSystem& files = env_.file_system();
   auto file = files.open(path(source), env::OpenMode::kReadWrite);
   if (!file) return file.status();
@@ -52,12 +55,7 @@ Result<std::shared_ptr<SegmentFile>> SegmentMaker::name_segment(const std::strin
   MR_RETURN_IF_ERROR((*file)->sync_all());
   file->reset();
   // Only now does the file get the name of a segment.
-  const std::string name = segment_file_name(id);
-  MR_RETURN_IF_ERROR(files.rename(path(source), path(name)));
-  MR_RETURN_IF_ERROR(files.sync_directory(directory_));
-  auto segment = open(files, path(name));
-  if (segment && direct_) MR_RETURN_IF_ERROR(open_directly(files, **segment));
-  return segment;
+  return files.rename(path(source), path(segment_file_name(id)));
 }
 
 Result<std::string> SegmentMaker::recycled_file() {

@@ -64,7 +64,7 @@ class SegmentMaker {
  private:
   Result<std::shared_ptr<SegmentFile>> make_segment(uint64_t id, Need need);
   /// Writes a header into the file and gives it the segment's name.
-  Result<std::shared_ptr<SegmentFile>> name_segment(const std::string& source, uint64_t id);
+  Status name_segment(const std::string& source, uint64_t id);
   Result<std::string> zeroed_file(uint64_t id, Need need);
   Result<std::string> recycled_file();
   std::string path(std::string_view name) const { return directory_ + "/" + std::string(name); }
