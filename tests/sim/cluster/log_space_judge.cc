@@ -1,6 +1,8 @@
 #include "log_space_judge.h"
 
 #include <algorithm>
+#include <ranges>
+#include <utility>
 #include <vector>
 
 #include "base/coverage.h"
@@ -34,12 +36,11 @@ std::string LogSpaceJudge::excess_of(uint64_t node) {
     const auto names = machine.disk().list("state/log/" + std::to_string(worker));
     if (!names) continue;
     // Spares and segments in preparation count too.
-    const auto files = static_cast<uint64_t>(std::ranges::count_if(
-        *names, [](const std::string& name) { return name.find(".seg") != std::string::npos; }));
-    if (files <= *log_segments_max()) continue;
-    return "log " + std::to_string(worker) + " of node " + std::to_string(node) + " has " +
-           std::to_string(files) + " segments, and its share is " +
-           std::to_string(*log_segments_max());
+    auto files = *names | std::views::filter([](auto& name) { return name.contains(".seg"); });
+    if (std::cmp_less_equal(std::ranges::distance(files), *log_segments_max())) continue;
+    return "log " + std::to_string(worker) + " of node " + std::to_string(node) +
+           " exceeds its share of " + std::to_string(*log_segments_max()) +
+           " segments: " + (files | std::views::join_with(' ') | std::ranges::to<std::string>());
   }
   return "";
 }
