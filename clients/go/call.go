@@ -17,6 +17,7 @@ type caller struct {
 	pool      *pool
 	cluster   *cluster
 	admission *admission
+	contested contestedKeys
 	timeout   time.Duration
 }
 

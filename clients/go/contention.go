@@ -49,7 +49,7 @@ func (c *contention) afterConflict(ctx context.Context, lost *Txn) (bool, error)
 	}
 	c.refreshed = refreshed{}
 	c.release()
-	hasWrites := len(lost.writes) > 0
+	hasWrites := lost.writeCount > 0
 	shouldReserve := c.conflicts >= reserveFromConflict
 	selectors := c.choose(lost.footprint(), hasWrites, shouldReserve)
 	if len(selectors) == 0 {
@@ -121,7 +121,7 @@ func (c *contention) reservationTime(lost *Txn) time.Duration {
 
 // afterCommit notes that a write has ended the reservation in the ranges that it has reached.
 func (c *contention) afterCommit(t *Txn) {
-	if c.reservationID != "" && len(t.writes) > 0 && t.footprint().cover().containsAll(c.reserved...) {
+	if c.reservationID != "" && t.writeCount > 0 && t.footprint().cover().containsAll(c.reserved...) {
 		c.reservationID = ""
 	}
 }

@@ -44,7 +44,7 @@ func CompareCount(span Span, count int) Compare {
 	return Compare{b.hasCount(count), err}
 }
 
-// OpKind is "get", "put", "delete", "add" or "max".
+// OpKind is "get", "put", "delete", "add", "max" or "append".
 type OpKind string
 
 const (
@@ -53,12 +53,13 @@ const (
 	opDelete OpKind = "delete"
 	opAdd    OpKind = "add"
 	opMax    OpKind = "max"
+	opAppend OpKind = "append"
 )
 
 // Op is an operation of [Keyspace.Txn] or [Keyspace.Batch], which report an invalid argument.
 type Op struct {
 	kind  OpKind
-	key   string
+	key   string // Also the prefix of an append.
 	value []byte
 	by    int64 // Also the number of a max.
 	writeOptions
@@ -121,8 +122,10 @@ func encodeOps(ops []Op) ([]operation, error) {
 			op.rule.encode(fields)
 		case opMax:
 			encoded[i].Max, fields.To = fields, strconv.FormatInt(op.by, 10)
+		case opAppend:
+			encoded[i].Append = &operand{Prefix: fields.Key, Value: &ops[i].value, TTL: op.ttlSeconds}
 		default:
-			return nil, invalid("an Op must be made with OpGet, OpPut, OpDelete, OpAdd or OpMax")
+			return nil, invalid("an Op must be made with OpGet, OpPut, OpDelete, OpAdd, OpMax or OpAppend")
 		}
 	}
 	return encoded, nil
@@ -131,10 +134,11 @@ func encodeOps(ops []Op) ([]operation, error) {
 // OpResult is the result of one operation. Only the field for its kind is set.
 type OpResult struct {
 	Kind    OpKind
-	Item    *Item // Of a get. It is nil if the key does not exist.
-	ETag    ETag  // Of a put.
-	Deleted bool  // Of a delete: whether the key existed.
-	Sum     int64 // Of an add. It is 0 after [Op.WithoutSum].
+	Item    *Item  // Of a get. It is nil if the key does not exist.
+	ETag    ETag   // Of a put.
+	Deleted bool   // Of a delete: whether the key existed.
+	Sum     int64  // Of an add. It is 0 after [Op.WithoutSum].
+	Key     string // Of an append.
 }
 
 // TxnRequest is a transaction that is sent in one request.

@@ -15,7 +15,7 @@ import (
 
 // clients/README.md specifies the format for all languages. The body and the checksum follow.
 var retryHeadPattern = regexp.MustCompile(`^retry1\.` +
-	`(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|txn|batch|transact)` +
+	`(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|append|txn|batch|transact)` +
 	`\.([\w-]{1,128})\.([0-9a-f]{16}|)\.([1-9]\d{0,18}|)\.([\w-]{1,128})\.([1-9]\d{11,13})` +
 	`\.([\w-]*)\.([1-9]\d{0,7}|)\.([1-9]\d{0,19}|absent|)\.`)
 
@@ -98,8 +98,8 @@ type retryOptions struct{ isSameUser bool }
 func SameUser() RetryOption { return func(o *retryOptions) { o.isSameUser = true } }
 
 // Retry completes the write in a [RetryText], which is applied only once. It needs the credentials
-// of the first call, and returns the results or the error that this would have had. Put, Delete, Add
-// and Max have one result. DeletePrefix, DeleteSpan and Transact have none, and the error is
+// of the first call, and returns the results or the error that this would have had. Put, Delete, Add,
+// Max and Append have one result. DeletePrefix, DeleteSpan and Transact have none, and the error is
 // [ErrConditionFailed] if Transact has not committed.
 func (k *Keyspace) Retry(ctx context.Context, text string, options ...RetryOption) (TxnResult, error) {
 	if text == "" {
@@ -160,14 +160,15 @@ func parseRetry(text string) (r retry, isValid bool) {
 		return r, len(key) > 0 // An empty prefix would delete all keys.
 	}
 	r.write.then, r.write.otherwise, isValid = parseBranches(body)
-	isSingle := r.write.call == callAdd || r.write.call == callMax || r.write.call == callPutKeepTTL
+	isSingle := r.write.call == callAdd || r.write.call == callMax || r.write.call == callAppend || r.write.call == callPutKeepTTL
 	return r, isValid && (!isSingle || len(r.write.then) == 1)
 }
 
 // parseBranches returns only the kinds and keys of the operations, at least one of which must write.
 func parseBranches(body []byte) (then, otherwise []Op, isValid bool) {
 	type branch []map[OpKind]struct {
-		Key string `json:"key_base64"`
+		Key    string `json:"key_base64"`
+		Prefix string `json:"prefix_base64"`
 	}
 	var branches struct{ Then, Else branch }
 	isValid = json.Unmarshal(body, &branches) == nil
@@ -177,8 +178,12 @@ func parseBranches(body []byte) (then, otherwise []Op, isValid bool) {
 		for _, operation := range operations {
 			isValid = isValid && len(operation) == 1
 			for kind, fields := range operation {
+				if kind == opAppend {
+					fields.Key = fields.Prefix
+				}
 				key, err := base64.RawURLEncoding.DecodeString(normalize.Replace(fields.Key))
-				isKnown := kind == opGet || kind == opPut || kind == opDelete || kind == opAdd || kind == opMax
+				isKnown := kind == opGet || kind == opPut || kind == opDelete || kind == opAdd || kind == opMax ||
+					kind == opAppend
 				isValid = isValid && isKnown && err == nil && len(key) > 0
 				ops = append(ops, Op{kind: kind, key: string(key)})
 			}

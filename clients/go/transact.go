@@ -21,7 +21,8 @@ type Txn struct {
 	keyspace   *Keyspace
 	reads      readSet
 	writes     []ownWrites
-	writeCount int            // Of the operations in writes.
+	appends    []Op
+	writeCount int            // Of the operations in writes and appends.
 	positions  map[string]int // Of each written key in writes.
 	locks      []*Lock
 	err        error // The first failure of a method, which prevents the commit.
@@ -85,7 +86,7 @@ func (k *Keyspace) transact(ctx context.Context, fn func(txn *Txn) error, consis
 		// If the deadline cut off the next commit, a plain conflict would have an unknown outcome.
 		margin = longer(margin, longer(shorter(commitMarginMin, timeout/3), shorter(commitMarginMax, 3*txn.commitTime)))
 		lastStart := endsAt - margin
-		if len(txn.writes) == 0 {
+		if txn.writeCount == 0 {
 			lastStart = endsAt // No outcome can be unknown.
 		}
 		if left := lastStart - clock(); left > 0 {
@@ -119,7 +120,7 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 			err = t.err
 		}
 		if err != nil || !hasReturned {
-			t.writes, t.positions = nil, nil
+			t.writes, t.positions, t.appends, t.writeCount = nil, nil, nil, 0
 		}
 		// The reads of a cluster that has been replaced count as changed.
 		hasConflict = errors.Is(t.err, errReplaced)
@@ -149,7 +150,7 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 	if t.refusal != nil {
 		return false, t.refusal
 	}
-	if len(t.writes)+len(t.locks) == 0 && t.hasReadOneState() {
+	if t.writeCount+len(t.locks) == 0 && t.hasReadOneState() {
 		return false, nil
 	}
 	compare, areConsistent := t.reads.comparisons()
@@ -161,7 +162,7 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 		compare = append(compare, CompareValue(lock.key, lock.value))
 	}
 	began := clock()
-	if !areConsistent || (t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.writes) > 0) {
+	if !areConsistent || (t.lastCommitAt != 0 && began > t.lastCommitAt && t.writeCount > 0) {
 		return true, nil
 	}
 	outcome, err := t.timedKeyspace().txn(t.ctx, callTransact, TxnRequest{Compare: compare, Then: t.toSend()})
@@ -203,7 +204,7 @@ func (t *Txn) toSend() (ops []Op) {
 			ops = append(ops, op)
 		}
 	}
-	return ops
+	return append(ops, t.appends...)
 }
 
 func (t *Txn) timedKeyspace() *Keyspace {

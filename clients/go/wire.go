@@ -104,6 +104,8 @@ type operand struct {
 	AtMost       string `json:"at_most,omitempty"`
 	DeleteAtZero bool   `json:"delete_at_zero,omitempty"`
 	To           string `json:"to,omitempty"`
+	Prefix       []byte `json:"prefix_base64,omitempty"`
+	Contested    bool   `json:"contested,omitempty"`
 }
 
 func absent(key string) operand { return operand{Key: []byte(key), Exists: new(bool)} }
@@ -113,6 +115,7 @@ type operation struct {
 	Delete *operand `json:"delete,omitempty"`
 	Add    *operand `json:"add,omitempty"`
 	Max    *operand `json:"max,omitempty"`
+	Append *operand `json:"append,omitempty"`
 	Get    *operand `json:"get,omitempty"`
 }
 
@@ -128,12 +131,13 @@ type outcome struct {
 	Succeeded bool
 	Index     uint64 `json:"index,string"`
 	Results   []jsonResult
+	Contested *int
 }
 
 type jsonResult struct {
-	Get, Put jsonItem
-	Delete   struct{ Deleted bool }
-	Add      struct {
+	Get, Put, Append jsonItem
+	Delete           struct{ Deleted bool }
+	Add              struct {
 		Value int64 `json:"value,string"`
 	}
 }

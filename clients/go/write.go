@@ -19,6 +19,7 @@ const (
 	callPutKeepTTL   callName = "put_keep_ttl"
 	callAdd          callName = "add"
 	callMax          callName = "max"
+	callAppend       callName = "append"
 	callTxn          callName = "txn"
 	callBatch        callName = "batch"
 	callTransact     callName = "transact"
@@ -55,28 +56,34 @@ func (k *Keyspace) txn(ctx context.Context, call callName, r TxnRequest) (result
 	} else if steps > transactionStepsMax {
 		return result, tooManySteps()
 	}
-	body, err := r.encode()
+	t, err := r.encode()
+	if err != nil {
+		return result, err
+	}
+	// The marks choose the range that stores the idempotency key, so they must not differ between attempts.
+	// They are set only here, and retries and retry texts have these bytes. The other calls have a single key.
+	if k.group == "" && (call == callTxn || call == callBatch || call == callTransact) {
+		k.caller.contested.mark(&t, contest{epoch(k.caller.cluster.epoch.Load()), clock()})
+	}
+	body, err := json.Marshal(t)
 	if err != nil {
 		return result, err
 	}
 	return k.write(ctx, write{call: call, body: body, then: r.Then, otherwise: r.Else}, nil)
 }
 
-func (r *TxnRequest) encode() (body []byte, err error) {
-	var t transaction
+func (r *TxnRequest) encode() (t transaction, err error) {
 	for _, compare := range r.Compare {
 		if compare.err != nil {
-			return nil, compare.err
+			return t, compare.err
 		}
 		t.Compare = append(t.Compare, compare.operand)
 	}
 	if t.Then, err = encodeOps(r.Then); err != nil {
-		return nil, err
+		return t, err
 	}
-	if t.Else, err = encodeOps(r.Else); err != nil {
-		return nil, err
-	}
-	return json.Marshal(t)
+	t.Else, err = encodeOps(r.Else)
+	return t, err
 }
 
 // write continues the attempts of an earlier call if it has their stamp.
@@ -109,7 +116,11 @@ func (k *Keyspace) write(ctx context.Context, w write, earlier *stamp) (TxnResul
 	case callDeletePrefix, callDeleteSpan:
 		return TxnResult{Succeeded: true}, nil
 	}
-	return k.resultOf(&w, r.result.(*outcome))
+	o := r.result.(*outcome)
+	if k.group == "" && earlier == nil {
+		k.caller.contested.learn(w.then, o.Contested, contest{a.epoch, clock()})
+	}
+	return k.resultOf(&w, o)
 }
 
 // isHopeless reports whether a further retry by the same client would end in the same way.
@@ -162,7 +173,8 @@ func (k *Keyspace) resultOf(w *write, o *outcome) (TxnResult, error) {
 	results := make([]OpResult, len(ops))
 	for i, op := range ops {
 		r := o.result(i)
-		results[i] = OpResult{Kind: op.kind, ETag: r.Put.ETag, Deleted: r.Delete.Deleted, Sum: r.Add.Value}
+		results[i] = OpResult{Kind: op.kind, ETag: r.Put.ETag, Deleted: r.Delete.Deleted, Sum: r.Add.Value,
+			Key: r.Append.item().Key}
 		if r.Get.ETag != 0 {
 			item := k.itemWithTTL(&r.Get)
 			item.Key, results[i].Item = op.key, &item

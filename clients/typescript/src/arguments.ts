@@ -28,6 +28,8 @@ function toBuffer(name: string, bytes: Bytes, min: number, max: number): Buffer 
 
 export const toKey = (key: Bytes) => toBuffer("a key", key, 1, 4096);
 export const toBound = (name: string, bound: Bytes = "") => toBuffer(name, bound, 0, 4096);
+/** A node adds 20 digits to make the key. */
+export const toLogPrefix = (prefix: Bytes) => toBuffer("the prefix of a log", prefix, 1, 4096 - 20);
 export const toValue = (value: Bytes) => toBuffer("a value", value, 0, 8 << 20);
 
 export function checkInteger(name: string, value: number | undefined, min: number, max: number) {

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { Admission } from "./admission";
 import { Call } from "./call";
 import { Cluster } from "./cluster";
+import { ContestedKeys } from "./contested";
 import { InvalidRequest, OutcomeUnknown, type Problem, toError, unavailable } from "./errors";
 import { tooOldIfUnknown } from "./problems";
 import type { Limits, Reply, Request } from "./request";
@@ -16,6 +17,7 @@ const LATE = unavailable("cancelled", "the timeout has passed");
 export class Caller {
   readonly cluster: Cluster;
   readonly admission = new Admission();
+  readonly contested = new ContestedKeys();
   readonly timeoutMs: number;
   readonly #calls = new Set<Call>();
   #awaitedCalls = 0;

@@ -13,7 +13,7 @@ export type {
 export type { DeleteOptions, Keyspace, PutOptions, RetryOptions } from "./keyspace";
 export type { Lock, LockOptions } from "./lock";
 export type {
-  AddOptions, Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult,
+  AddOptions, AppendOptions, Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult,
 } from "./operations";
 export type { RetryHook } from "./routes";
 export type { ScanOptions } from "./scan";

@@ -9,8 +9,8 @@ import type { Held } from "./held";
 import type { AnyFeedEvent, DeleteSpan, FeedEvent, Item, WatchEvent } from "./item";
 import { Lock, type LockOptions } from "./lock";
 import {
-  ADD_OPTIONS, type AddOptions, type Op, type OpResult, toComparison, toOperation, type TtlOptions,
-  type TxnRequest, type TxnResult,
+  ADD_OPTIONS, type AddOptions, type AppendOptions, type Op, type OpResult, toComparison,
+  toOperation, type TtlOptions, type TxnRequest, type TxnResult,
 } from "./operations";
 import type { Reply } from "./request";
 import { bodyOf, deletesMany, parseRetry } from "./retry_text";
@@ -126,6 +126,21 @@ export class Keyspace {
   async max(key: Bytes, to: number | bigint, options: CallOptions = {}): Promise<void> {
     checkOptions(options, "signal");
     await this.#routes.txn("max", { then: [toOperation({ max: { key, to } })] }, options);
+  }
+
+  /**
+   * Writes a new entry of the log with this prefix, and returns its key. Keys rise in the order of
+   * commits, so a reader can continue after the last one that it has seen.
+   */
+  async append(
+    prefix: Bytes,
+    value: Bytes,
+    options: CallOptions & AppendOptions = {},
+  ): Promise<Buffer> {
+    checkOptions(options, "ttl", "signal");
+    const { ttl, signal } = options;
+    const then = [toOperation({ append: { prefix, value, ttl } })];
+    return onlyResult(await this.#routes.txn("append", { then }, { signal })) as Buffer;
   }
 
   /** Atomically runs `then` if all comparisons are true, and `otherwise` if not. */

@@ -1,6 +1,6 @@
 // The comparisons, operations and results of `txn` and `batch`, and their form in a request.
 import {
-  type Bytes, checkEtag, checkInteger, checkOptions, checkTtl, toInt64, toKey, toValue,
+  type Bytes, checkEtag, checkInteger, checkOptions, checkTtl, toInt64, toKey, toLogPrefix, toValue,
 } from "./arguments";
 import { type Bounds, endKeyOf, keyOf, type SpanOptions, toBounds } from "./bounds";
 import { invalid, InvalidRequest } from "./errors";
@@ -26,6 +26,11 @@ export interface AddOptions {
   deleteAtZero?: boolean;
 }
 
+export interface AppendOptions {
+  /** The cluster deletes the entry after this many seconds. */
+  ttl?: number;
+}
+
 export const ADD_OPTIONS = ["ttl", "atLeast", "atMost", "deleteAtZero"] as const;
 
 /** A `count` is true if a scan of the span would find exactly that many keys. */
@@ -35,21 +40,26 @@ export type Compare =
   | { key: Bytes; etag: string }
   | (SpanOptions & { count: number });
 
-/** An add with `sum: false` returns null, and does not wait for other such adds. */
+/**
+ * An add with `sum: false` returns null, and does not wait for other such adds. All appends of one
+ * transaction must have the same prefix.
+ */
 export type Op =
   | { get: { key: Bytes } }
   | { put: { key: Bytes; value: Bytes } & TtlOptions }
   | { delete: { key: Bytes } }
   | { add: { key: Bytes; by?: number | bigint; sum?: boolean } & AddOptions }
-  | { max: { key: Bytes; to: number | bigint } };
+  | { max: { key: Bytes; to: number | bigint } }
+  | { append: { prefix: Bytes; value: Bytes } & AppendOptions };
 
 /** What the client's method with the name of the operation returns. */
 export type OpResult<T extends Op = Op> =
   T extends { get: object } ? Item | null
     : T extends { put: object } ? string
       : T extends { delete: object } ? boolean
-        : T extends { add: { sum: false } } | { max: object } ? null
-          : T extends { add: { key: Bytes; sum?: true } } ? bigint : bigint | null;
+        : T extends { append: object } ? Buffer
+          : T extends { add: { sum: false } } | { max: object } ? null
+            : T extends { add: { key: Bytes; sum?: true } } ? bigint : bigint | null;
 
 export interface TxnRequest {
   compare?: readonly Compare[];
@@ -77,10 +87,18 @@ export interface Operand {
   at_most?: string;
   delete_at_zero?: true;
   to?: string;
+  contested?: true;
+}
+
+export interface Entry {
+  prefix_base64: string;
+  value_base64: string;
+  ttl?: number;
 }
 
 export type Comparison = Operand | { start_base64: string; end_base64?: string; count: number };
-export type Operation = Partial<Record<"put" | "delete" | "add" | "max" | "get", Operand>>;
+export type Operation =
+  Partial<Record<"put" | "delete" | "add" | "max" | "get", Operand>> & { append?: Entry };
 
 export interface TxnBody {
   compare?: Comparison[];
@@ -89,6 +107,8 @@ export interface TxnBody {
 }
 
 export const operationsOf = (body: TxnBody) => [...body.then ?? [], ...body.else ?? []];
+/** The arguments of an operation that names a key, which an append does not. */
+export const operandOf = (op: Operation) => op.get ?? op.put ?? op.delete ?? op.add ?? op.max;
 export const hasWrites = (body: TxnBody) => operationsOf(body).some(({ get }) => !get);
 
 export const tooManyItems = () => new InvalidRequest(
@@ -126,9 +146,9 @@ export function toComparison(compare: Compare): Comparison {
 }
 
 export function toOperation(op: Op): Operation {
-  checkOptions(op as Record<string, unknown>, "get", "put", "delete", "add", "max");
+  checkOptions(op as Record<string, unknown>, "get", "put", "delete", "add", "max", "append");
   if (Object.keys(op).length !== 1) {
-    throw invalid("an operation must have exactly one of get, put, delete, add and max");
+    throw invalid("an operation must have exactly one of get, put, delete, add, max and append");
   }
   if ("put" in op) {
     checkOptions(op.put, "key", "value", "ttl", "keepTtl");
@@ -138,6 +158,13 @@ export function toOperation(op: Op): Operation {
     return { put: { key_base64, value_base64, ttl, keep_ttl: keepTtl ? true : undefined } };
   }
   if ("add" in op) return { add: toAdd(op.add) };
+  if ("append" in op) {
+    checkOptions(op.append, "prefix", "value", "ttl");
+    const { prefix, value, ttl } = op.append;
+    checkTtl(ttl);
+    const prefix_base64 = toLogPrefix(prefix).toString("base64");
+    return { append: { prefix_base64, value_base64: toValue(value).toString("base64"), ttl } };
+  }
   if ("max" in op) {
     checkOptions(op.max, "key", "to");
     const to = String(toInt64("the number of max", op.max.to));

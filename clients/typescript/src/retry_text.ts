@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { typeName } from "./arguments";
 import { InvalidRequest } from "./errors";
-import { hasWrites, operationsOf, type TxnBody } from "./operations";
+import { hasWrites, operandOf, operationsOf, type TxnBody } from "./operations";
 import type { Stamp } from "./request";
 
-export type TxnCall = "put_keep_ttl" | "add" | "max" | "txn" | "batch" | "transact";
+export type TxnCall = "put_keep_ttl" | "add" | "max" | "append" | "txn" | "batch" | "transact";
 
 /** Everything from which the request of a write is built, except for its group. */
 export interface Write {
@@ -26,7 +26,8 @@ export interface Retry {
 }
 
 const FIELDS = [
-  /^retry1$/, /^(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|txn|batch|transact)$/,
+  /^retry1$/,
+  /^(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|append|txn|batch|transact)$/,
   /^[\w-]{1,128}$/, /^([0-9a-f]{16})?$/, /^([1-9]\d{0,18})?$/, /^[\w-]{1,128}$/, /^[1-9]\d{11,13}$/,
   /^[\w-]*$/, /^([1-9]\d{0,7})?$/, /^([1-9]\d{0,19}|absent)?$/, /^[\w-]*$/,
 ];
@@ -87,9 +88,9 @@ function isValid(write: Write): boolean {
   if (isPlain(write)) return !!write.key?.length; // An empty prefix would delete all keys.
   try {
     const body = bodyOf(write);
-    const isSingle = ["add", "max", "put_keep_ttl"].includes(write.call);
+    const isSingle = ["add", "max", "append", "put_keep_ttl"].includes(write.call);
     const hasKeys = operationsOf(body).every((op) => Object.keys(op).length === 1 &&
-      (op.get ?? op.put ?? op.delete ?? op.add ?? op.max)?.key_base64.length);
+      (op.append?.prefix_base64 ?? operandOf(op)?.key_base64)?.length);
     return hasKeys && hasWrites(body) && (!isSingle || body.then?.length === 1);
   } catch {
     return false; // The body is not a transaction.

@@ -3,7 +3,7 @@ import { validTtl } from "./arguments";
 import { keyOf, type Name } from "./bounds";
 import type { Caller } from "./caller";
 import { invalid, OutcomeUnknown, Unavailable } from "./errors";
-import { Item, type JsonItem, toItem } from "./item";
+import { decode, Item, type JsonItem, toItem } from "./item";
 import {
   hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
 } from "./operations";
@@ -18,11 +18,16 @@ export const LOCAL = "&consistency=local";
 /** After these, a further retry by the same client would end in the same way. */
 const HOPELESS = ["idempotency_key_expired", "response_expired", "other_cluster"];
 
+/** The other calls have a single key, so their home is no choice. */
+const MARKED_CALLS: TxnCall[] = ["txn", "batch", "transact"];
+
 export interface Outcome {
   succeeded: boolean;
   index: string;
+  contested?: number;
   results: {
     get?: JsonItem; put?: { etag: string }; delete?: { deleted: boolean }; add?: { value?: string };
+    append?: JsonItem;
   }[];
 }
 
@@ -105,17 +110,27 @@ export class Routes {
     const items = (transaction.compare?.length ?? 0) + operationsOf(transaction).length;
     if (items > ITEMS_MAX) throw tooManyItems();
     if (items === 0) return { succeeded: true, results: [] };
+    const { contested, era } = this.caller;
+    const isSharded = this.group === undefined;
+    // The marks choose the range that stores the idempotency key, so they must not differ between
+    // attempts. They are set only here, and retries and retry texts have these bytes.
+    if (isSharded && MARKED_CALLS.includes(call)) {
+      transaction = contested.marked(transaction, era, performance.now());
+    }
     const body = Buffer.from(JSON.stringify(transaction));
     const reply = hasWrites(transaction)
       ? await this.write({ call, body }, limits)
       : await this.caller.call(this.#txnRequest(body, limits), limits);
+    const index = (reply.json as Outcome).contested;
+    if (isSharded) contested.learn(transaction, index, era, performance.now());
     return this.resultOf(transaction, reply);
   }
 
   resultOf(transaction: TxnBody, reply: Reply): TxnResult {
     const outcome = reply.json as Outcome;
     const operations = outcome.succeeded ? transaction.then : transaction.else;
-    const results = outcome.results.map(({ get, put, add, delete: deletion }, i) => {
+    const results = outcome.results.map(({ get, put, add, append, delete: deletion }, i) => {
+      if (append) return decode(append.key, append.key_base64);
       if (add) return add.value === undefined ? null : BigInt(add.value);
       if (!get) return put?.etag ?? deletion?.deleted ?? null; // A max has no result.
       return get.etag ? toItem({ ...operations![i]!.get, ...get }, this.clusterTimeMs) : null;

@@ -11,8 +11,8 @@ import { boundsOf, type Footprint, Use } from "./footprint";
 import type { Item } from "./item";
 import { Lock } from "./lock";
 import {
-  ADD_OPTIONS, type AddOptions, ITEMS_MAX, type Op, type Operand, type Operation, tooManyItems,
-  toOperation, type TtlOptions,
+  ADD_OPTIONS, type AddOptions, type AppendOptions, ITEMS_MAX, type Op, type Operand,
+  type Operation, tooManyItems, toOperation, type TtlOptions,
 } from "./operations";
 import {
   appended, changesCounter, deletesAtZero, itemAfter, mayDelete, needsStored, type Writes,
@@ -47,6 +47,7 @@ export class Transaction {
   readonly #readKeys = new Map<Name, Promise<void> | undefined>();
   readonly #requests: Promise<unknown>[] = [];
   readonly #writes = new Map<Name, Writes>();
+  readonly #appends: Operation[] = [];
   readonly #begunWithAdd = new Set<Name>();
   readonly #locks = new Map<Lock, Operand>();
   readonly #waits: Wait[] = [];
@@ -94,8 +95,8 @@ export class Transaction {
         const result = Promise.resolve(txn).then(body).then((value) => txn.#checkResult(value));
         const hasReturned = await result.then(() => true, () => false);
         txn.#hasEnded = true;
-        if (!hasReturned) txn.#writes.clear();
-        hasWrites = txn.#writes.size > 0;
+        if (!hasReturned) txn.#discardWrites();
+        hasWrites = txn.#writeCount > 0;
         try {
           // A failed read prevents the commit, even if the function has caught its error.
           await Promise.all(txn.#requests);
@@ -184,6 +185,22 @@ export class Transaction {
     this.#write(key, { max: { key, to } });
   }
 
+  /**
+   * Appends to a log at the commit, which causes no conflict. The transaction's own reads do not
+   * see the entry. It can append to only one prefix.
+   */
+  append(prefix: Bytes, value: Bytes, options: AppendOptions = {}): void {
+    checkOptions(options, "ttl");
+    const entry = toOperation({ append: { prefix, value, ...options } });
+    this.#checkRoom(1);
+    const [first = entry] = this.#appends;
+    if (first.append!.prefix_base64 !== entry.append!.prefix_base64) {
+      throw invalid("a transaction can append to only one prefix");
+    }
+    this.#appends.push(entry);
+    this.#writeCount++;
+  }
+
   /** Commits only while the lock is held. Otherwise `transact` throws `LockLost`. */
   require(lock: Lock): void {
     this.#checkRoom();
@@ -205,7 +222,7 @@ export class Transaction {
 
   /** A function that has used the transaction may return a generator like any other value. */
   #checkResult<T>(result: T): T {
-    const isUsed = this.#requests.length + this.#writes.size > 0 || this.#hasUsedRefreshed;
+    const isUsed = this.#requests.length + this.#writeCount > 0 || this.#hasUsedRefreshed;
     if (isGeneratorObject(result) && !isUsed) {
       throw invalid("transact does not run a generator, so nothing was read or written; " +
         "use a function without yield, and return an array");
@@ -227,6 +244,11 @@ export class Transaction {
     if (write.add && earlier.length === 0) this.#begunWithAdd.add(name);
     this.#writes.set(name, writes);
     this.#writeCount += writes.length - earlier.length;
+  }
+
+  #discardWrites() {
+    this.#writes.clear();
+    this.#appends.length = this.#writeCount = 0;
   }
 
   async #read(names: Name[], fetch: (unread: Name[]) => Promise<void>): Promise<(Item | null)[]> {
@@ -313,10 +335,11 @@ export class Transaction {
   async #commit(): Promise<boolean> {
     if (this.#locks.keys().some(({ lost }) => lost.aborted)) throw lockLost();
     const held = [...this.#locks.values()];
-    if (this.#writes.size + held.length === 0 && this.#hasReadOneState) return true;
+    if (this.#writeCount + held.length === 0 && this.#hasReadOneState) return true;
     const unchanged = this.#reads.comparisons();
     if (!unchanged) return false;
-    const body = { compare: [...unchanged, ...held], then: this.#operations() };
+    const then = [...this.#operations(), ...this.#appends];
+    const body = { compare: [...unchanged, ...held], then };
     if ((await this.#timedRoutes().txn("transact", body, this.limits)).succeeded) return true;
     const names = held.map(({ key_base64 }) => nameOf(Buffer.from(key_base64, "base64")));
     const holders = await this.routes.getMany(names, this.limits);

@@ -4,6 +4,7 @@ import os
 
 from ._call import Call
 from ._cluster import Cluster
+from ._contested import ContestedKeys
 from ._messages import Request, Response
 from ._runtime import Runtime, Stop
 from ._scope import Scope
@@ -18,6 +19,7 @@ class Caller:
     def __init__(self, settings: Settings, runtime_type: type[Runtime]) -> None:
         self.timeout = settings.timeout
         self.cluster = Cluster(settings.endpoints, settings.cluster, settings.discovery)
+        self.contested = ContestedKeys()
         self.before_close: set[Stop] = set()
         self.is_closed = False
         self.credentials = settings.credentials

@@ -96,6 +96,13 @@ class Keyspace:
         """Raises a counter to `to` unless it is higher already, and creates a missing one."""
         run(self._keys.txn("max", (), [Op.max(key, to)]))
 
+    def append(self, prefix: Data, value: Data, *, ttl: int | None = None) -> bytes:
+        """Writes a new entry of the log with this prefix, and returns its key.
+
+        Keys rise in the order of commits, so a reader can continue after the last one it has seen.
+        """
+        return run(self._keys.append(prefix, value, ttl))
+
     def txn(
         self,
         *,

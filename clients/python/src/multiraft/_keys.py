@@ -41,6 +41,8 @@ LOCAL = {"consistency": "local"}
 # After these, a further retry by the same client would end in the same way.
 HOPELESS_CODES = ("idempotency_key_expired", "response_expired", "other_cluster")
 PAGE_ITEMS = 1000
+# The other calls have a single key, so their home is no choice.
+MARKED_CALLS = ("txn", "batch", "transact")
 
 Hook = Callable[[str], Awaitable[None]]
 
@@ -194,6 +196,9 @@ class Keys:
     async def add(self, add: Op) -> int:
         return _only_result(await self.txn("add", (), [add]))
 
+    async def append(self, prefix: Data, value: Data, ttl: int | None) -> bytes:
+        return bytes((await self.txn("append", (), [Op.append(prefix, value, ttl=ttl)])).results[0])
+
     async def txn(
         self,
         call: str,
@@ -206,11 +211,18 @@ class Keys:
         body = transaction_body(compare, then, otherwise)
         if not any(body.values()):
             return TxnResult(True, [])
+        contested, era = self.caller.contested, self.caller.cluster.replacements
+        # The marks choose the range that stores the idempotency key, so they must not differ
+        # between attempts. They are set only here, and retries and retry texts have these bytes.
+        if self.group is None and call in MARKED_CALLS:
+            contested.mark(body, era, now())
         encoded = json.dumps(body).encode()
         if has_writes(body):
             response = await self._write(Write(call, body=encoded), deadline)
         else:
             response = await self.caller.call(self._txn_request(encoded, False), deadline)
+        if self.group is None:
+            contested.learn(body, response.document, era, now())
         return self._outcome(body, response)
 
     async def commit(
@@ -243,6 +255,8 @@ class Keys:
                 return outcome
             case "batch":
                 return outcome.results
+            case "append":
+                return outcome.results[0]
             case "transact" if outcome.succeeded:
                 return None
             case "transact":
@@ -331,7 +345,9 @@ class Keys:
         )
 
     def _outcome(self, body: Json, response: Response) -> TxnResult:
-        def result(operation: Json, reply: Json) -> Item | int | None:
+        def result(operation: Json, reply: Json) -> Item | int | bytes | None:
+            if "append" in reply:
+                return decode(reply["append"], "key")
             if "put" in reply:
                 return int(reply["put"]["etag"])
             if "add" in reply:

@@ -7,11 +7,22 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
 from ._span import checked_span
-from ._values import Data, Json, checked_int, checked_key, checked_ttl, checked_value, key_fields
+from ._values import (
+    KEY_BYTES_MAX,
+    Data,
+    Json,
+    checked_bytes,
+    checked_int,
+    checked_key,
+    checked_ttl,
+    checked_value,
+    key_fields,
+)
 from .errors import InvalidRequest
 
 ITEMS_MAX = 1024
 BYTES_MAX = 4 << 20
+LOG_PREFIX_BYTES_MAX = KEY_BYTES_MAX - 20  # A node adds 20 digits to make the key.
 COUNTER_MIN, COUNTER_MAX = -(2**63), 2**63 - 1
 
 T = TypeVar("T")
@@ -61,8 +72,8 @@ class Op:
     Its arguments and its result are those of the client's method with the same name.
     """
 
-    kind: Literal["get", "put", "delete", "add", "max"]
-    key: bytes
+    kind: Literal["get", "put", "delete", "add", "max", "append"]
+    key: bytes  # For append, this is the prefix.
     value: bytes | None = None
     by: int = 0  # For max, this is `to`.
     ttl: int | None = None
@@ -113,6 +124,13 @@ class Op:
     @staticmethod
     def max(key: Data, to: int) -> Op:
         return Op("max", checked_key(key), by=_checked_counter("the number of max", to))
+
+    @staticmethod
+    def append(prefix: Data, value: Data, *, ttl: int | None = None) -> Op:
+        """All appends of one transaction must have the same prefix."""
+        checked = checked_bytes("the prefix of a log", prefix, 1, LOG_PREFIX_BYTES_MAX)
+        seconds = None if ttl is None else checked_ttl(ttl)
+        return Op("append", checked, checked_value(value), ttl=seconds)
 
 
 def _checked_counter(name: str, number: int) -> int:
@@ -169,6 +187,8 @@ def has_writes(body: Json) -> bool:
 
 def _operation(op: Op) -> Json:
     fields = key_fields(op.key, op.value, op.ttl)
+    if op.kind == "append":
+        fields["prefix_base64"] = fields.pop("key_base64")
     if op.kind == "add":
         fields["by"] = str(op.by)
     if op.kind == "max":

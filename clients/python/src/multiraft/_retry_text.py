@@ -11,9 +11,10 @@ from .errors import InvalidRequest
 
 # All other calls are sent as a transaction.
 PLAIN_CALLS = ("put", "delete", "delete_prefix", "delete_span")
-OPERATIONS = ("get", "put", "delete", "add", "max")
+OPERATIONS = ("get", "put", "delete", "add", "max", "append")
 FORMAT = re.compile(
-    r"retry1\.(put|delete|delete_prefix|delete_span|put_keep_ttl|add|max|txn|batch|transact)"
+    r"retry1\.(put|delete|delete_prefix|delete_span"
+    r"|put_keep_ttl|add|max|append|txn|batch|transact)"
     r"\.([\w-]{1,128})\.([0-9a-f]{16}|)\.([1-9]\d{0,18}|)\.([\w-]{1,128})\.([1-9]\d{11,13})"
     r"\.([\w-]*)\.([1-9]\d{0,7}|)\.([1-9]\d{0,19}|absent|)\.([\w-]*)",
     re.ASCII,
@@ -82,9 +83,10 @@ def _is_valid(write: Write) -> bool:
     body = parse_object(write.body) or {}
     for operation in body.get("then", []) + body.get("else", []):
         ((kind, fields),) = operation.items()
-        if kind not in OPERATIONS or not decode_base64(fields["key_base64"]):
+        name = "prefix_base64" if kind == "append" else "key_base64"
+        if kind not in OPERATIONS or not decode_base64(fields[name]):
             return False
-    is_single = write.call in ("add", "max", "put_keep_ttl")
+    is_single = write.call in ("add", "max", "append", "put_keep_ttl")
     return has_writes(body) and (not is_single or len(body["then"]) == 1)
 
 

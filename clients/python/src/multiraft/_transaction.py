@@ -44,6 +44,7 @@ class Run:
         self.reads = ReadSet()
         self.writes: dict[bytes, Writes] = {}
         self.interruption: Exception | None = None  # What a signal handler has raised in a read.
+        self._appends: list[Op] = []
         self._write_count = 0
         self._begun_with_add: set[bytes] = set()
         self._leases: list[Lease] = []
@@ -115,6 +116,13 @@ class Run:
         self.writes[write.key] = writes
         self._write_count += len(writes) - len(earlier)
 
+    def append(self, entry: Op) -> None:
+        self.check_room(1)
+        if self._appends and self._appends[0].key != entry.key:
+            raise InvalidRequest("a transaction can append to only one prefix")
+        self._appends.append(entry)
+        self._write_count += 1
+
     def require(self, lock: object) -> None:
         self.check_room()
         lease = getattr(lock, "_lease", None)
@@ -130,7 +138,7 @@ class Run:
 
     def check_result(self, result: object) -> None:
         """A function that has used the transaction may return a generator like any other value."""
-        is_used = self._requests or self.has_used_refreshed or self.writes
+        is_used = self._requests or self.has_used_refreshed or self._write_count
         if isinstance(result, Generator | AsyncGenerator) and not is_used:
             raise InvalidRequest(
                 "transact does not run a generator, so nothing was read or written: "
@@ -138,7 +146,7 @@ class Run:
             )
 
     def operations(self) -> list[Op]:
-        operations = [write for writes in self.writes.values() for write in writes]
+        operations = [write for writes in self.writes.values() for write in writes] + self._appends
         sizes = [len(write.value or b"") for write in operations]
         key_bytes = sum(map(len, [*self.reads.etags, *(write.key for write in operations)]))
         if key_bytes + sum(sizes) - max(sizes, default=0) > BYTES_MAX:
@@ -171,6 +179,8 @@ class Run:
         return False
 
     def _to_send(self, write: Op) -> list[Op]:
+        if write.kind == "append":
+            return [write]
         # An add to a key that was not read needs no sum. Only the sharded keyspace gains by that.
         if write.kind == "add" and write.key not in self.reads.etags and self.keys.group is None:
             return [replace(write, sum=False)]
@@ -197,10 +207,14 @@ class Run:
         self.hook_seconds = now() - began_at
 
     def footprint(self, operations: list[Op]) -> Footprint:
-        """It lacks the required locks, because reserving one would delay its renewal."""
+        """It lacks the required locks, because reserving one would delay its renewal.
+
+        It also lacks the appends, which have no key yet.
+        """
         used = self.reads.footprint()
         for op in operations:
-            used.note(op.key, Use.ADD if changes_counter(op) else Use.WRITE)
+            if op.kind != "append":
+                used.note(op.key, Use.ADD if changes_counter(op) else Use.WRITE)
         return used
 
     def waits(self) -> list[Wait]:
@@ -312,6 +326,13 @@ class BaseTransaction:
     def max(self, key: Data, to: int) -> None:
         """Raises a counter to `to` at the commit. Like add(), this causes no conflict."""
         self._run.write(Op.max(key, to))
+
+    def append(self, prefix: Data, value: Data, *, ttl: int | None = None) -> None:
+        """Appends to a log at the commit, which causes no conflict.
+
+        The transaction's own reads do not see the entry. It can append to only one prefix.
+        """
+        self._run.append(Op.append(prefix, value, ttl=ttl))
 
     def require(self, lock: AnyLock) -> None:
         """Commits only while the lock is held. Otherwise transact() raises LockLost."""

@@ -240,6 +240,9 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		return fmt.Sprint(sum), err
 	case "max":
 		return nil, r.db().Max(ctx, key, r.Number)
+	case "append":
+		appended, err := r.db().Append(ctx, string(r.Prefix), r.Value, r.writeOptions()...)
+		return []byte(appended), err
 	case "scan":
 		return r.collect(r.itemReader().Scan(ctx, r.scanOptions()))
 	case "get_many":

@@ -37,6 +37,8 @@ func encodeResults(results []multiraft.OpResult) []any {
 			encoded[i] = result.Deleted
 		case result.Kind == "add":
 			encoded[i] = fmt.Sprint(result.Sum)
+		case result.Kind == "append":
+			encoded[i] = []byte(result.Key)
 		case result.Item != nil:
 			encoded[i] = encode(*result.Item)
 		}
@@ -61,6 +63,8 @@ func operations(steps []request) (ops []multiraft.Op) {
 			ops = append(ops, add)
 		case "max":
 			ops = append(ops, multiraft.OpMax(key, step.Number))
+		case "append":
+			ops = append(ops, multiraft.OpAppend(string(step.Prefix), step.Value, step.writeOptions()...))
 		}
 	}
 	return ops
@@ -173,6 +177,8 @@ func (r *request) take(txn *multiraft.Txn) (read any, err error) {
 		err = txn.Add(key, r.By, r.writeOptions()...)
 	case "max":
 		err = txn.Max(key, r.Number)
+	case "append":
+		err = txn.Append(string(r.Prefix), r.Value, r.writeOptions()...)
 	case "require":
 		err = txn.Require(load[multiraft.Lock](&locks, r.Name))
 	}

@@ -91,7 +91,7 @@ async def run_steps(db: Any, steps: list[Json], local: bool = False) -> Json:
                     reads.append(await result_of(txn.get_many(**given)))
                 case "scan":
                     reads.append(await scan(txn, **given))
-                case "put" | "delete" | "add" | "max":
+                case "put" | "delete" | "add" | "max" | "append":
                     getattr(txn, op)(**given)
                 case "require":
                     txn.require(named[given["name"]])
@@ -179,7 +179,7 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
     match op:
         case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix" | "delete_span":
             return await result_of(getattr(db, op)(**given))
-        case "put" | "add" | "max" | "retry":
+        case "put" | "add" | "max" | "append" | "retry":
             return shown(await result_of(getattr(db, op)(**given)))
         case "scan":
             return await scan(db, **given)

@@ -65,6 +65,7 @@ const addOptions = ({ ttl, at_least, at_most, delete_at_zero }) => ({
 function toOp(step) {
   const { op, key, value, ttl, keep_ttl, by, sum, number } = step;
   if (op === "put") return { put: { key, value, ttl, keepTtl: keep_ttl } };
+  if (op === "append") return { append: { prefix: step.prefix, value, ttl } };
   if (op === "max") return { max: { key, to: BigInt(number) } };
   return { [op]: op === "add" ? { key, by: BigInt(by), sum, ...addOptions(step) } : { key } };
 }
@@ -80,6 +81,7 @@ async function takeStep(db, txn, step, { runs, reads }) {
   if (op === "delete") txn.delete(key);
   if (op === "add") txn.add(key, BigInt(step.by), addOptions(step));
   if (op === "max") txn.max(key, BigInt(step.number));
+  if (op === "append") txn.append(step.prefix, value, { ttl });
   if (op === "require") txn.require(locks.get(step.name));
   if (op === "interfere") await (value ? db.put(key, value) : db.delete(key));
   if (op === "abort") throw ABORTED;
@@ -100,6 +102,7 @@ const operations = {
   add: (db, { key, by, signal, ...rest }) =>
     db.add(key, BigInt(by), { ...addOptions(rest), signal }),
   max: (db, { key, number, signal }) => db.max(key, BigInt(number), { signal }),
+  append: (db, { prefix, value, ttl, signal }) => db.append(prefix, value, { ttl, signal }),
   load,
   scan: (db, request) => scan(db, request, { ...near(request.local), signal: request.signal }),
   count: (db, { prefix, start, end, signal }) => db.count({ prefix, start, end, signal }),

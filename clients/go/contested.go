@@ -1,0 +1,65 @@
+package multiraft
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	contestedKeysMax = 64
+	contestedMemory  = time.Minute
+)
+
+// contestedKeys has the keys that nodes have reported as locked by others. clients/README.md has the rule.
+// It is safe for concurrent use.
+type contestedKeys struct {
+	mutex sync.RWMutex
+	told  map[string]contest
+}
+
+// A contest says when a key was contested, and in which cluster.
+type contest struct {
+	epoch epoch
+	at    instant
+}
+
+// learn remembers the key of the operation that the response to a transaction names, if there is one.
+func (c *contestedKeys) learn(then []Op, index *int, now contest) {
+	if index == nil || *index < 0 || *index >= len(then) || then[*index].kind == opAppend {
+		return
+	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.told == nil {
+		c.told = map[string]contest{}
+	}
+	oldest := then[*index].key
+	if c.told[oldest] = now; len(c.told) <= contestedKeysMax {
+		return
+	}
+	for key, told := range c.told {
+		if told.at < c.told[oldest].at {
+			oldest = key
+		}
+	}
+	delete(c.told, oldest)
+}
+
+// mark marks the writes of remembered keys in a transaction that has not been encoded yet.
+func (c *contestedKeys) mark(t *transaction, now contest) {
+	c.mutex.RLock()
+	defer c.mutex.RUnlock()
+	if len(c.told) == 0 {
+		return
+	}
+	for _, branch := range [][]operation{t.Then, t.Else} {
+		for _, op := range branch {
+			for _, fields := range []*operand{op.Put, op.Delete, op.Add, op.Max} {
+				if fields != nil {
+					told, isKnown := c.told[string(fields.Key)]
+					fields.Contested = isKnown && told.epoch == now.epoch && now.at-told.at < contestedMemory
+				}
+			}
+		}
+	}
+}
