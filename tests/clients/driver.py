@@ -175,6 +175,9 @@ class Client:
         handle.call("feed", feed=feed, **arguments)
         return handle
 
+    def append(self, prefix: bytes, value: bytes, **arguments: Any) -> bytes:
+        return base64.b64decode(self.call("append", prefix=prefix, value=value, **arguments))
+
     def snapshot(self, **arguments: Any) -> tuple["Client", dict[str, Any]]:
         """Returns a handle that reads the new snapshot, and its position and time."""
         handle = self.handle()

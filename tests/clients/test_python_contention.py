@@ -1,10 +1,11 @@
-"""The reservations that the Python client chooses after conflicts. These tests need no node."""
+"""The reservations and marks that the Python client chooses. These tests need no node."""
 
 import asyncio
 from unittest import mock
 
 import pytest
 from multiraft import _contention
+from multiraft._contested import ContestedKeys
 from multiraft._footprint import Footprint, Use, span_of
 from multiraft._refresh import Refreshed
 from multiraft._span import Span
@@ -46,3 +47,19 @@ def test_KeysOfEarlierRuns_AreForgotten_BeyondTheLimitOfARefresh(conflict):
     for run in range(17):
         selectors, _ = conflict([b"%02d/%d" % (run, number) for number in range(300)])
     assert {selector.span.start[:2] for selector in selectors} == {b"15", b"16"}
+
+
+def test_ContestedKey_IsMarkedForAMinute_InItsOwnCluster():
+    def is_marked(era, time):
+        marked = body()
+        contested.mark(marked, era, time)
+        return "contested" in marked["then"][0]["put"]
+
+    def body():
+        return {"then": [{"put": {"key_base64": "YQ"}}], "else": []}
+
+    contested = ContestedKeys()
+    contested.learn(body(), {"contested": 0}, 0, 100)
+    assert [is_marked(0, 159), is_marked(0, 160), is_marked(1, 100)] == [True, False, False]
+    contested.learn(body(), {"contested": 0}, 0, 150)
+    assert is_marked(0, 209)
