@@ -17,6 +17,7 @@ const (
 	checkpointMin     = 100 * time.Millisecond
 	checkpointDefault = 5 * time.Second
 	checkpointMax     = time.Hour
+	feedPartsMax      = 64
 	ackTimeout        = 5 * time.Second
 	ackRetryPause     = time.Second
 	// Applications store and acknowledge each EventProgress, and that writes to the ranges.
@@ -30,7 +31,7 @@ type FeedOptions struct {
 	// Position is the last stored one. Without one, the feed begins with a put for each existing key.
 	Position string
 	// Checkpoint is the time between two checkpoints while keys change. It must be 100 milliseconds
-	// to an hour, or 0 for five seconds.
+	// to an hour, or 0 for five seconds. For a part, 0 means that there are no checkpoints.
 	Checkpoint time.Duration
 	// Compact says that you handle EventDeleteSpan, which a compact feed needs. It also acts as Exclusive.
 	Compact bool
@@ -42,6 +43,16 @@ type FeedOptions struct {
 	TakeOver bool
 	// Peek reads without any effect on the feed or its consumer, and does not allow Ack.
 	Peek bool
+}
+
+// CreateFeedOptions selects the keys of a new feed, by a prefix or by Start and End.
+type CreateFeedOptions struct {
+	Prefix     string
+	Start, End string // End is exclusive.
+	// Compact makes the feed keep only the latest change of each key.
+	Compact bool
+	// Parts has up to 63 ascending keys that divide the feed, so that each part can have its own consumer.
+	Parts []string
 }
 
 func (o FeedOptions) needsSession() bool { return (o.Compact || o.Exclusive || o.TakeOver) && !o.Peek }
@@ -58,6 +69,7 @@ type Feed struct {
 	keyspace *Keyspace // It is pinned to the cluster that has described the feed.
 	route    string
 	options  FeedOptions
+	part     *int // Nil for the whole feed.
 	session  string
 	snapshot *Snapshot // Nil unless the feed has begun with its keys.
 
@@ -75,19 +87,65 @@ type Feed struct {
 	endRetries context.CancelFunc // Those of the latest acknowledgement.
 }
 
-// Feed reads a feed that an operator has created. It reports each change once, and reconnects
-// through any outage, until ctx ends or it is closed. The caller must close it.
+// CreateFeed creates a feed, unless the same one exists. The name must begin with that of your user
+// and a dot. After any error, you can call it again.
+func (k *Keyspace) CreateFeed(ctx context.Context, name string, o CreateFeedOptions) error {
+	if err := k.checkFeedName(name); err != nil {
+		return err
+	}
+	if _, err := (Span{o.Prefix, o.Start, o.End}).unmixedBounds("a feed"); err != nil {
+		return err
+	}
+	body := jsonNewFeed{Prefix: []byte(o.Prefix), Start: []byte(o.Start), End: []byte(o.End), Compact: o.Compact}
+	for _, boundary := range o.Parts {
+		if err := checkKey(boundary); err != nil {
+			return err
+		}
+		body.Parts = append(body.Parts, []byte(boundary))
+	}
+	_, err := k.callJSON(ctx, k.request(http.MethodPut, "/feeds/"+name, ""), body)
+	return err
+}
+
+// DeleteFeed deletes a feed, if it exists. After any error, you can call it again.
+func (k *Keyspace) DeleteFeed(ctx context.Context, name string) error {
+	if err := k.checkFeedName(name); err != nil {
+		return err
+	}
+	_, err := k.callJSON(ctx, k.request(http.MethodDelete, "/feeds/"+name, ""), nil)
+	if hasCode(err, "no_such_feed") {
+		return nil // An earlier attempt may have deleted it.
+	}
+	return err
+}
+
+// Feed reads a feed. It reports each change once, and reconnects through any outage, until ctx ends or
+// it is closed. The caller must close it. A feed with parts needs [Keyspace.FeedPart], or the option Peek.
 func (k *Keyspace) Feed(ctx context.Context, name string, options FeedOptions) (*Feed, error) {
 	if options.Checkpoint == 0 {
 		options.Checkpoint = checkpointDefault
 	}
-	if err := checkFeed(name, options); err != nil {
+	return k.openFeed(ctx, name, nil, options)
+}
+
+// FeedPart is like [Keyspace.Feed] for one part of a feed, numbered from 0. It acts as Exclusive unless you
+// set Peek. A part has EventProgress, and EventCheckpoint only if you set Checkpoint.
+func (k *Keyspace) FeedPart(ctx context.Context, name string, part int, options FeedOptions) (*Feed, error) {
+	if part < 0 || part >= feedPartsMax {
+		return nil, invalid("a part must be 0 to %d, not %d", feedPartsMax-1, part)
+	}
+	options.Exclusive = options.Exclusive || !options.Peek
+	return k.openFeed(ctx, name, &part, options)
+}
+
+func (k *Keyspace) openFeed(ctx context.Context, name string, part *int, options FeedOptions) (*Feed, error) {
+	if err := k.checkFeedName(name); err != nil {
 		return nil, err
 	}
-	if err := k.checkSharded("a feed"); err != nil {
+	if err := options.check(); err != nil {
 		return nil, err
 	}
-	f := &Feed{keyspace: k, route: "/feeds/" + name, options: options, endRetries: func() {}}
+	f := &Feed{keyspace: k, route: "/feeds/" + name, options: options, part: part, endRetries: func() {}}
 	f.begin(ctx, k.caller, f.nextStep)
 	if err := f.open(); err != nil {
 		f.Close()
@@ -169,9 +227,12 @@ func (f *Feed) open() error {
 	if err := f.prepare(&description); err != nil {
 		return err
 	}
-	interval := fmt.Sprintf("%dms", o.Checkpoint.Milliseconds())
+	var interval string
+	if o.Checkpoint != 0 {
+		interval = fmt.Sprintf("%dms", o.Checkpoint.Milliseconds())
+	}
 	f.stream = &changeStream{ctx: f.ctx, keyspace: k, position: o.Position, readRoute: f.route + "/read",
-		reading: jsonReading{Session: f.session, Checkpoint: interval, Idle: o.Status}}
+		reading: jsonReading{Part: f.part, Session: f.session, Checkpoint: interval, Idle: o.Status}}
 	if o.Position != "" || !o.needsSnapshot() {
 		return compactedIfReplaced(f.stream.connect())
 	}
@@ -190,12 +251,16 @@ func (f *Feed) prepare(description *jsonFeed) (err error) {
 		return tooOld()
 	case *description.Compact && !o.Compact:
 		return unexpectedlyCompact()
+	case len(description.Parts) > 0 && f.part == nil && !o.Peek:
+		// A restart would otherwise disturb the consumers of all parts.
+		return invalid("the feed has parts; choose one with FeedPart, or use Peek")
 	case o.needsSession():
 		var opened struct{ Session string }
 		r := k.request(http.MethodPost, f.route+"/open", "")
 		r.result = &opened
 		// The instance lets the cluster recognize a late attempt, which must not fence us.
-		_, err = k.callJSON(f.ctx, r, jsonOpening{Instance: randomID()[:16], TakeOver: o.TakeOver, Position: o.Position})
+		opening := jsonOpening{Part: f.part, Instance: randomID()[:16], TakeOver: o.TakeOver, Position: o.Position}
+		_, err = k.callJSON(f.ctx, r, opening)
 		f.session = opened.Session
 	case o.Position == "" && !o.Peek:
 		_, err = k.callJSON(f.ctx, k.request(http.MethodPost, f.route+"/restart", ""), struct{}{})
@@ -225,7 +290,7 @@ func (f *Feed) nextStep() (event Event, hasEvent bool, err error) {
 			f.noteReported(event.Position)
 		}
 		return event, true, nil
-	case f.options.Status && f.isProgressDue():
+	case (f.options.Status || f.part != nil) && f.isProgressDue():
 		f.noteReported(f.stream.position)
 		return Event{Type: EventProgress, Position: f.stream.position}, true, nil
 	}
@@ -234,8 +299,11 @@ func (f *Feed) nextStep() (event Event, hasEvent bool, err error) {
 }
 
 func (f *Feed) isProgressDue() bool {
-	return f.reportedPosition != f.stream.position &&
-		time.Since(f.reportedAt) >= shorter(f.options.Checkpoint, progressInterval)
+	interval := progressInterval
+	if f.options.Checkpoint != 0 {
+		interval = shorter(interval, f.options.Checkpoint)
+	}
+	return f.reportedPosition != f.stream.position && time.Since(f.reportedAt) >= interval
 }
 
 func (f *Feed) noteReported(position string) { f.reportedPosition, f.reportedAt = position, time.Now() }
@@ -267,16 +335,22 @@ func (f *Feed) replaceRetries() (retries context.Context) {
 func (f *Feed) sendAck(ctx context.Context, position string) error {
 	ctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
-	_, err := f.keyspace.callJSON(ctx, f.keyspace.request(http.MethodPost, f.route+"/ack", ""), jsonAck{position, f.session})
+	r := f.keyspace.request(http.MethodPost, f.route+"/ack", "")
+	_, err := f.keyspace.callJSON(ctx, r, jsonAck{f.part, position, f.session})
 	return err
 }
 
-func checkFeed(name string, o FeedOptions) error {
-	switch {
-	case !feedNamePattern.MatchString(name):
+func (k *Keyspace) checkFeedName(name string) error {
+	if !feedNamePattern.MatchString(name) {
 		return invalid("the name of a feed must have 1 to 64 letters, digits, dots, underscores or hyphens, " +
 			"and begin with a letter or a digit")
-	case o.Checkpoint < checkpointMin || o.Checkpoint > checkpointMax:
+	}
+	return k.checkSharded("a feed")
+}
+
+func (o FeedOptions) check() error {
+	switch {
+	case o.Checkpoint != 0 && (o.Checkpoint < checkpointMin || o.Checkpoint > checkpointMax):
 		return invalid("the time between checkpoints must be 0.1 to 3600 seconds, not %v", o.Checkpoint)
 	case o.Peek && (o.Exclusive || o.TakeOver):
 		return invalid("Peek cannot be combined with Exclusive or TakeOver")

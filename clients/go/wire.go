@@ -42,25 +42,37 @@ type jsonPosition struct {
 }
 
 type jsonOpening struct {
+	Part     *int   `json:"part,omitempty"`
 	Instance string `json:"instance"`
 	TakeOver bool   `json:"take_over"`
 	Position string `json:"position,omitempty"`
 }
 
 type jsonReading struct {
+	Part       *int   `json:"part,omitempty"`
 	Session    string `json:"session,omitempty"`
-	Checkpoint string `json:"checkpoint"`
+	Checkpoint string `json:"checkpoint,omitempty"`
 	Idle       bool   `json:"idle"`
 	Position   string `json:"position,omitempty"`
 }
 
 type jsonAck struct {
+	Part     *int   `json:"part,omitempty"`
 	Position string `json:"position"`
 	Session  string `json:"session,omitempty"`
 }
 
+type jsonNewFeed struct {
+	Prefix  []byte   `json:"prefix_base64,omitempty"`
+	Start   []byte   `json:"start_base64,omitempty"`
+	End     []byte   `json:"end_base64,omitempty"`
+	Compact bool     `json:"compact,omitempty"`
+	Parts   [][]byte `json:"parts_base64,omitempty"`
+}
+
 type jsonFeed struct {
-	Compact                   *bool  // Nil if the cluster is too old.
+	Compact                   *bool // Nil if the cluster is too old.
+	Parts                     []struct{}
 	LostDetail                string `json:"lost_detail"`
 	State, Prefix, Start, End string
 	BinaryPrefix              []byte `json:"prefix_base64"`

@@ -15,7 +15,7 @@ export interface ReadOptions extends CallOptions {
 }
 
 /** Returns a copy, because a retry must send the same bytes even if the caller reuses its array. */
-function toBuffer(name: string, bytes: Bytes, min: number, max: number): Buffer {
+export function toBuffer(name: string, bytes: Bytes, min: number, max: number): Buffer {
   if (typeof bytes === "string" ? !bytes.isWellFormed() : !(bytes instanceof Uint8Array)) {
     throw invalid(`${name} must be a well-formed string or a Uint8Array`);
   }

@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { type CallOptions, checkOptions, checkPosition } from "./arguments";
+import {
+  type Bytes, type CallOptions, checkInteger, checkOptions, checkPosition, toBound, toKey, toList,
+} from "./arguments";
 import type { SpanOptions } from "./bounds";
 import {
   Compacted, FeedTakenOver, invalid, InvalidRequest, type MultiraftError, SnapshotExpired,
@@ -11,6 +13,7 @@ import { EventIterator } from "./iterator";
 import { TOO_OLD } from "./problems";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
+import { toSpan } from "./scan";
 import { Snapshot } from "./snapshot";
 import { type Batches, ChangeStream, persist, replacedError } from "./stream";
 import { performance } from "./timers";
@@ -19,6 +22,8 @@ import { StatusReporter } from "./watch";
 
 const ACK_MS = 5000;
 const ACK_RETRY_MS = 1000;
+const CHECKPOINT_MS = 5000;
+const PARTS_MAX = 64;
 /** Applications store and acknowledge each `progress`, and that writes to the ranges. */
 const PROGRESS_MS = 1000;
 
@@ -46,14 +51,29 @@ export interface StatusFeedOptions extends Partial<CompactFeedOptions> {
   status: boolean;
 }
 
+export interface PartFeedOptions extends Partial<StatusFeedOptions> {
+  /**
+   * The number of a part, from 0 up. It acts as `exclusive`. A part has `progress` events, and
+   * checkpoints only if you set `checkpoint`.
+   */
+  part: number;
+}
+
+export interface CreateFeedOptions extends SpanOptions, CallOptions {
+  /** The feed keeps only the latest change of each key. */
+  compact?: boolean;
+  /** Up to 63 ascending keys that divide the feed, so that each part can have its own consumer. */
+  parts?: readonly Bytes[];
+}
+
 /** With any of these, the node sends the first copy. */
 const MODES = ["compact", "status", "exclusive", "takeOver", "peek"] as const;
 
-type Options = Partial<StatusFeedOptions>;
+type Options = Partial<PartFeedOptions>;
 type Events = AsyncIterable<AnyFeedEvent>;
 
 /** `compact` is missing if the cluster is too old. */
-type Description = { compact?: boolean } & Partial<
+type Description = { compact?: boolean; parts?: unknown[] } & Partial<
   Record<"state" | "lost_detail" | keyof SpanOptions | `${keyof SpanOptions}_base64`, string>
 >;
 
@@ -81,12 +101,13 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
 
   /** @internal */
   constructor(routes: Routes, held: Held, name: string, options: Options) {
-    const { position, intervalMs } = checkFeed(name, options);
-    routes.checkSharded("a feed");
+    const route = routeOf(routes, name);
+    const { position, intervalMs } = checkFeed(options);
     super("feed", routes.caller, options.signal);
     this.#routes = routes;
-    this.#route = `feeds/${name}`;
+    this.#route = route;
     this.#options = { ...options };
+    if (options.part !== undefined) this.#options.exclusive = !options.peek;
     this.#intervalMs = intervalMs;
     const opening = this.#open(held, position);
     this.ready = this.begin(opening, this.#run(opening) as AsyncGenerator<E, void>);
@@ -149,8 +170,10 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
     const description = (await routes.callJson(request, undefined, limits)).json as Description;
     limits.era = routes.caller.era;
     await this.#prepare(description, position);
-    const checkpoint = `${this.#intervalMs}ms`;
-    const fields = { session: this.#session, checkpoint, idle: !!options.status };
+    const { part } = options;
+    const hasCheckpoints = part === undefined || options.checkpoint !== undefined;
+    const checkpoint = hasCheckpoints ? `${this.#intervalMs}ms` : undefined;
+    const fields = { part, session: this.#session, checkpoint, idle: !!options.status };
     const stream = new ChangeStream(routes, "", limits, { route: `${this.#route}/read`, fields });
     // The node's own first copy is unsorted and has deletions, so a program has to ask for it.
     if (position || MODES.some((mode) => options[mode])) {
@@ -166,12 +189,17 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   /** Makes sure that the feed keeps the changes after the position, or else from now on. */
   async #prepare(feed: Description, position?: string) {
     const [routes, limits] = [this.#routes, this.#limits];
-    const { compact, exclusive, takeOver = false, peek } = this.#options;
+    const { compact, exclusive, takeOver = false, peek, part } = this.#options;
     if (feed.compact === undefined) throw toError(TOO_OLD);
     if (feed.compact && !compact) throw unexpectedlyCompact();
+    if (feed.parts?.length && part === undefined && !peek) {
+      // A restart would otherwise disturb the consumers of all parts.
+      throw invalid("the feed has parts; choose one with the option part, or use peek");
+    }
     if ((compact || exclusive || takeOver) && !peek) {
       // The instance lets the cluster recognize a late attempt, which must not fence us.
-      const body = { instance: randomBytes(8).toString("hex"), take_over: takeOver, position };
+      const instance = randomBytes(8).toString("hex");
+      const body = { part, instance, take_over: takeOver, position };
       const request = routes.request("POST", `${this.#route}/open`, "", "json");
       const { json } = await routes.callJson(request, body, limits);
       this.#session = (json as { session: string }).session;
@@ -202,6 +230,7 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
 
   async *#follow(batches: Batches, position?: string): Events {
     const status = this.#options.status ? new StatusReporter() : undefined;
+    const hasProgress = !!status || this.#options.part !== undefined;
     const progressMs = Math.min(this.#intervalMs, PROGRESS_MS);
     let reported = { position, at: performance.now() };
     for await (const batch of batches) {
@@ -216,7 +245,7 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
         yield event;
       }
       const isDue = performance.now() >= reported.at + progressMs;
-      if (status && isDue && batch.position !== reported.position) {
+      if (hasProgress && isDue && batch.position !== reported.position) {
         reported = { position: batch.position, at: performance.now() };
         yield { type: "progress", position: batch.position };
       }
@@ -230,7 +259,7 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   async #sendAck(position: string, limits: Limits) {
     const [routes, { era }] = [this.#routes, this.#limits];
     const request = routes.request("POST", `${this.#route}/ack`, "");
-    const body = { position, session: this.#session };
+    const body = { part: this.#options.part, position, session: this.#session };
     const deadline = performance.now() + ACK_MS;
     try {
       await routes.callJson(request, body, { ...limits, era, deadline });
@@ -256,6 +285,31 @@ export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   }
 }
 
+export async function createFeed(routes: Routes, name: string, options: CreateFeedOptions) {
+  const request = routes.request("PUT", routeOf(routes, name), "", "json");
+  checkOptions(options, "prefix", "start", "end", "compact", "parts", "signal");
+  toSpan("a feed", options); // This checks how they are combined.
+  const [prefix_base64, start_base64, end_base64] = (["prefix", "start", "end"] as const)
+    .map((bound) => toBound(bound, options[bound]).toString("base64") || undefined);
+  const parts = toList("parts", options.parts ?? []).map((key) => toKey(key).toString("base64"));
+  const body = {
+    prefix_base64, start_base64, end_base64, compact: options.compact ? true : undefined,
+    parts_base64: parts.length > 0 ? parts : undefined,
+  };
+  await routes.callJson(request, body, { signal: options.signal });
+}
+
+export async function deleteFeed(routes: Routes, name: string, options: CallOptions) {
+  const request = routes.request("DELETE", routeOf(routes, name), "");
+  checkOptions(options, "signal");
+  try {
+    await routes.callJson(request, undefined, options);
+  } catch (error) {
+    // An earlier attempt may have deleted it.
+    if (!(error instanceof InvalidRequest && error.code === "no_such_feed")) throw error;
+  }
+}
+
 const START_OVER = "discard what the feed has delivered, and open it without a position";
 
 function unexpectedlyCompact(): InvalidRequest {
@@ -275,19 +329,25 @@ function spanIn(feed: Description): SpanOptions {
   return prefix ? { prefix } : { start, end };
 }
 
-function checkFeed(name: string, options: Options) {
+function routeOf(routes: Routes, name: string): string {
   if (typeof name !== "string" || !/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/.test(name)) {
     throw invalid("the name of a feed must have 1 to 64 letters, digits, dots, underscores or " +
       "hyphens, and begin with a letter or a digit");
   }
-  checkOptions(options, "position", "checkpoint", ...MODES, "signal");
+  routes.checkSharded("a feed");
+  return `feeds/${name}`;
+}
+
+function checkFeed(options: Options) {
+  checkOptions(options, "position", "part", "checkpoint", ...MODES, "signal");
+  checkInteger("part", options.part, 0, PARTS_MAX - 1);
   if (MODES.some((mode) => !["boolean", "undefined"].includes(typeof options[mode]))) {
     throw invalid(`these options must be true or false: ${MODES.join(", ")}`);
   }
   if (options.peek && (options.exclusive || options.takeOver)) {
     throw invalid("peek cannot be combined with exclusive or takeOver");
   }
-  const { checkpoint = 5 } = options;
+  const { checkpoint = CHECKPOINT_MS / 1000 } = options;
   if (!(typeof checkpoint === "number" && checkpoint >= 0.1 && checkpoint <= 3600)) {
     throw invalid(`checkpoint must be from 0.1 to 3600 seconds, not ${checkpoint}`);
   }

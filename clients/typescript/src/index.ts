@@ -6,7 +6,9 @@ export {
   LockTaken, MultiraftError, MultiraftError as Error, OutcomeUnknown, SnapshotExpired,
   Unauthenticated, Unavailable,
 } from "./errors";
-export type { CompactFeedOptions, Feed, FeedOptions, StatusFeedOptions } from "./feed";
+export type {
+  CompactFeedOptions, CreateFeedOptions, Feed, FeedOptions, PartFeedOptions, StatusFeedOptions,
+} from "./feed";
 export type {
   AnyFeedEvent, Checkpoint, DeleteSpan, FeedEvent, FeedStatus, Item, WatchEvent,
 } from "./item";
@@ -18,6 +20,7 @@ export type {
 export type { RetryHook } from "./routes";
 export type { ScanOptions } from "./scan";
 export type { ClientOptions } from "./settings";
+export type { SharedPart, ShareOptions } from "./share";
 export type { OpenedSnapshot, OpenSnapshotOptions, Snapshot, SnapshotOptions } from "./snapshot";
 export { Subspace } from "./subspace";
 export type { Transaction } from "./transaction";

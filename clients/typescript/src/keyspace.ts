@@ -4,7 +4,10 @@ import {
 } from "./arguments";
 import { isEmpty, nameOf, type SpanOptions, toBounds } from "./bounds";
 import { ConditionFailed, invalid, OutcomeUnknown } from "./errors";
-import { type CompactFeedOptions, Feed, type FeedOptions, type StatusFeedOptions } from "./feed";
+import {
+  type CompactFeedOptions, createFeed, type CreateFeedOptions, deleteFeed, Feed, type FeedOptions,
+  type PartFeedOptions, type StatusFeedOptions,
+} from "./feed";
 import type { Held } from "./held";
 import type { AnyFeedEvent, DeleteSpan, FeedEvent, Item, WatchEvent } from "./item";
 import { Lock, type LockOptions } from "./lock";
@@ -16,6 +19,7 @@ import type { Reply } from "./request";
 import { bodyOf, deletesMany, parseRetry } from "./retry_text";
 import { etagOf, LOCAL, type RetryHook, Routes } from "./routes";
 import { checkScan, countKeys, Pages, type ScanOptions, spanOf } from "./scan";
+import { type SharedPart, type ShareOptions, Worker } from "./share";
 import {
   type OpenedSnapshot, type OpenSnapshotOptions, Snapshot, type SnapshotOptions,
 } from "./snapshot";
@@ -245,8 +249,21 @@ export class Keyspace {
     return Snapshot.open(this.#routes, this.#held, id, options);
   }
 
-  /** Reads a feed that an operator has created. It reports each change once, through any outage. */
-  feed(name: string, options: StatusFeedOptions): Feed<AnyFeedEvent>;
+  /**
+   * Creates a feed, unless the same one exists. The name must begin with that of your user and a
+   * dot. After any error, you can call it again.
+   */
+  createFeed(name: string, options: CreateFeedOptions = {}): Promise<void> {
+    return createFeed(this.#routes, name, options);
+  }
+
+  /** Deletes a feed, if it exists. After any error, you can call it again. */
+  deleteFeed(name: string, options: CallOptions = {}): Promise<void> {
+    return deleteFeed(this.#routes, name, options);
+  }
+
+  /** Reads a feed, or one of its parts. It reports each change once, through any outage. */
+  feed(name: string, options: StatusFeedOptions | PartFeedOptions): Feed<AnyFeedEvent>;
   feed(name: string, options: CompactFeedOptions): Feed<FeedEvent | DeleteSpan>;
   feed(name: string, options?: FeedOptions): Feed;
   feed(name: string, options: FeedOptions = {}): Feed<AnyFeedEvent> {
@@ -271,6 +288,19 @@ export class Keyspace {
   /** Waits until it holds the lock with this key. A held lock does not keep the process alive. */
   lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
     return Lock.acquire(this.#routes, this.#held, key, options);
+  }
+
+  /**
+   * Divides the numbers below `parts` evenly among the workers that use this prefix, and yields
+   * each part that this worker gets. Keep iterating, and do not await the work inside the loop.
+   * The end of the iteration makes the locks lost.
+   */
+  async *share(
+    prefix: Bytes,
+    parts: number,
+    options: ShareOptions = {},
+  ): AsyncGenerator<SharedPart, void, undefined> {
+    yield* new Worker(this.#routes, this.#held, prefix, parts, options).run();
   }
 }
 

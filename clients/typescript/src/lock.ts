@@ -101,6 +101,14 @@ export class Lock {
     return caller === this.routes.caller && group === this.routes.group ? this.#isOurs : undefined;
   }
 
+  /**
+   * Makes the lock lost. Its key stays until it is released or expires.
+   * @internal
+   */
+  surrender() {
+    this.#tenure.end("its part goes to another worker");
+  }
+
   /** @internal */
   cleanUp(): Promise<void> {
     return this.#release(CLEANUP_MS).catch(() => {}); // The key expires instead.

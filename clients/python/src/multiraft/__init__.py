@@ -11,11 +11,12 @@ from ._async_client import (
     AsyncFeed,
     AsyncKeyspace,
     AsyncLock,
+    AsyncShare,
     AsyncSnapshot,
     AsyncTransaction,
     AsyncWatch,
 )
-from ._client import Client, Feed, Keyspace, Lock, Snapshot, Transaction, Watch
+from ._client import Client, Feed, Keyspace, Lock, Share, Snapshot, Transaction, Watch
 from ._operations import Compare, Op, TxnResult
 from ._subspace import Subspace
 from ._values import Event, Item
@@ -36,9 +37,9 @@ from .errors import (
 )
 
 __all__ = [
-    "AsyncClient", "AsyncFeed", "AsyncKeyspace", "AsyncLock", "AsyncSnapshot", "AsyncTransaction",
-    "AsyncWatch",
-    "Client", "Feed", "Keyspace", "Lock", "Snapshot", "Transaction", "Watch",
+    "AsyncClient", "AsyncFeed", "AsyncKeyspace", "AsyncLock", "AsyncShare", "AsyncSnapshot",
+    "AsyncTransaction", "AsyncWatch",
+    "Client", "Feed", "Keyspace", "Lock", "Share", "Snapshot", "Transaction", "Watch",
     "Compare", "Event", "Item", "Op", "Subspace", "TxnResult",
     "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockLost", "LockTaken",
     "OutcomeUnknown", "SnapshotExpired", "Unauthenticated", "Unavailable",

@@ -11,11 +11,12 @@ from ._async_io import AsyncRuntime
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import AsyncLostEvent
-from ._feed import Consumer, FeedMode
+from ._feed import Consumer, FeedMode, create_feed, delete_feed
 from ._keys import LOCAL, Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
+from ._share import Worker
 from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
 from ._transact import transact
@@ -214,12 +215,34 @@ class AsyncKeyspace:
         """
         return AsyncSnapshot(await View.by_id(self._keys, id, ttl))
 
+    async def create_feed(
+        self,
+        name: str,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        compact: bool = False,
+        parts: Iterable[Data] = (),
+    ) -> None:
+        """Creates a feed, unless the same one exists. After any error, you can call it again.
+
+        The name must begin with that of your user and a dot. `parts` has up to 63 ascending keys
+        that divide the feed, so that each part can have its own consumer.
+        """
+        await create_feed(self._keys, name, prefix, start, end, compact, parts)
+
+    async def delete_feed(self, name: str) -> None:
+        """Deletes a feed, if it exists. After any error, you can call it again."""
+        await delete_feed(self._keys, name)
+
     def feed(
         self,
         name: str,
         *,
         position: str | None = None,
-        checkpoint: float = 5,
+        part: int | None = None,
+        checkpoint: float | None = None,
         compact: bool = False,
         status: bool = False,
         exclusive: bool = False,
@@ -235,9 +258,12 @@ class AsyncKeyspace:
         `status` adds "progress" (a position between checkpoints), "idle", "connected" and
         "disconnected". With `exclusive` or `compact`, you become the feed's only consumer, or get
         FeedInUse; `take_over` replaces the other one instead. `peek` reads without any effect.
+
+        A feed with parts needs `part`, from 0 up, which implies `exclusive`. A part has "progress"
+        events, and checkpoints only if you set `checkpoint`. Otherwise that defaults to 5.
         """
         mode = FeedMode(compact, status, exclusive, take_over, peek)
-        return AsyncFeed(Consumer(self._keys, name, position, checkpoint, mode))
+        return AsyncFeed(Consumer(self._keys, name, position, checkpoint, mode, part))
 
     async def transact(
         self, function: Callable[[AsyncTransaction], Awaitable[T]], *, local: bool = False
@@ -262,6 +288,14 @@ class AsyncKeyspace:
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> AsyncLock:
         """Returns a lock that is not held yet. `async with` waits for it, up to `wait` seconds."""
         return AsyncLock(self._keys, key, ttl, wait)
+
+    def share(self, prefix: Data, parts: int, *, ttl: int = 15) -> AsyncShare:
+        """Divides the numbers below `parts` evenly among the workers that use this prefix.
+
+        It yields each part that this worker gets, with a lock that is held. Keep iterating, and do
+        the work in another task. When `lock.lost` is set, stop, and release the lock.
+        """
+        return AsyncShare(Worker(self._keys, prefix, parts, ttl, AsyncLock))
 
 
 class AsyncClient(AsyncKeyspace):
@@ -496,3 +530,29 @@ class AsyncLock:
 
     async def __aexit__(self, *exception: object) -> None:
         await self.release()
+
+
+class AsyncShare:
+    """An iterator over the parts that a worker gets, for one reader at a time."""
+
+    def __init__(self, worker: Worker[AsyncLock]) -> None:
+        self._worker = worker
+
+    def __aiter__(self) -> AsyncShare:
+        return self
+
+    async def __anext__(self) -> tuple[int, AsyncLock]:
+        claimed = await self._worker.next()
+        if claimed is None:
+            raise StopAsyncIteration
+        return claimed
+
+    async def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting, and makes the locks lost."""
+        await self._worker.close()
+
+    async def __aenter__(self) -> AsyncShare:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()

@@ -11,11 +11,12 @@ from ._blocking_io import BlockingRuntime, run
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import LostEvent
-from ._feed import Consumer, FeedMode
+from ._feed import Consumer, FeedMode, create_feed, delete_feed
 from ._keys import LOCAL, Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
+from ._share import Worker
 from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
 from ._transact import transact
@@ -217,12 +218,34 @@ class Keyspace:
         """
         return Snapshot(run(View.by_id(self._keys, id, ttl)))
 
+    def create_feed(
+        self,
+        name: str,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        compact: bool = False,
+        parts: Iterable[Data] = (),
+    ) -> None:
+        """Creates a feed, unless the same one exists. After any error, you can call it again.
+
+        The name must begin with that of your user and a dot. `parts` has up to 63 ascending keys
+        that divide the feed, so that each part can have its own consumer.
+        """
+        run(create_feed(self._keys, name, prefix, start, end, compact, parts))
+
+    def delete_feed(self, name: str) -> None:
+        """Deletes a feed, if it exists. After any error, you can call it again."""
+        run(delete_feed(self._keys, name))
+
     def feed(
         self,
         name: str,
         *,
         position: str | None = None,
-        checkpoint: float = 5,
+        part: int | None = None,
+        checkpoint: float | None = None,
         compact: bool = False,
         status: bool = False,
         exclusive: bool = False,
@@ -238,9 +261,12 @@ class Keyspace:
         `status` adds "progress" (a position between checkpoints), "idle", "connected" and
         "disconnected". With `exclusive` or `compact`, you become the feed's only consumer, or get
         FeedInUse; `take_over` replaces the other one instead. `peek` reads without any effect.
+
+        A feed with parts needs `part`, from 0 up, which implies `exclusive`. A part has "progress"
+        events, and checkpoints only if you set `checkpoint`. Otherwise that defaults to 5.
         """
         mode = FeedMode(compact, status, exclusive, take_over, peek)
-        consumer = Consumer(self._keys, name, position, checkpoint, mode)
+        consumer = Consumer(self._keys, name, position, checkpoint, mode, part)
         run(consumer.open())
         return Feed(consumer)
 
@@ -265,6 +291,14 @@ class Keyspace:
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> Lock:
         """Returns a lock that is not held yet. `with` waits for it, up to `wait` seconds."""
         return Lock(self._keys, key, ttl, wait)
+
+    def share(self, prefix: Data, parts: int, *, ttl: int = 15) -> Share:
+        """Divides the numbers below `parts` evenly among the workers that use this prefix.
+
+        It yields each part that this worker gets, with a lock that is held. Keep iterating, and do
+        the work in another thread. When `lock.lost` is set, stop, and release the lock.
+        """
+        return Share(Worker(self._keys, prefix, parts, ttl, Lock))
 
 
 class Client(Keyspace):
@@ -493,3 +527,29 @@ class Lock:
 
     def __exit__(self, *exception: object) -> None:
         self.release()
+
+
+class Share:
+    """An iterator over the parts that a worker gets, for one reader at a time."""
+
+    def __init__(self, worker: Worker[Lock]) -> None:
+        self._worker = worker
+
+    def __iter__(self) -> Share:
+        return self
+
+    def __next__(self) -> tuple[int, Lock]:
+        claimed = run(self._worker.next())
+        if claimed is None:
+            raise StopIteration
+        return claimed
+
+    def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting, and makes the locks lost."""
+        run(self._worker.close())
+
+    def __enter__(self) -> Share:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

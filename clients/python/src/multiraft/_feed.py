@@ -5,21 +5,34 @@ import math
 import os
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import NamedTuple
 
 from ._addresses import Address
 from ._keys import Keys, Pages
 from ._messages import Request, too_old
+from ._operations import checked_list
 from ._repeater import Repeater
 from ._snapshot import DEFAULT_TTL, View
 from ._system import log, now
-from ._values import Event, Json, checked_position, decode
+from ._values import (
+    Data,
+    Event,
+    Json,
+    checked_int,
+    checked_key,
+    checked_position,
+    decode,
+    encode,
+    span_parameters,
+)
 from ._watch import Watcher
 from .errors import Compacted, InvalidRequest, SnapshotExpired, Unavailable
 
 ACK_SECONDS_MAX = 5
+CHECKPOINT_SECONDS = 5
+PARTS_MAX = 64
 # Applications store and acknowledge each "progress", and an acknowledgement writes to the ranges.
 PROGRESS_SECONDS = 1
 
@@ -37,6 +50,37 @@ class FeedMode(NamedTuple):
         return (self.compact or self.exclusive or self.take_over) and not self.peek
 
 
+async def create_feed(
+    keys: Keys, name: str, prefix: Data | None, start: Data | None, end: Data | None,
+    compact: bool, parts: Iterable[Data],
+) -> None:
+    route = _route_of(keys, name)
+    body: Json = span_parameters(prefix, start, end)
+    if compact:
+        body["compact"] = True
+    if boundaries := [encode(checked_key(key)) for key in checked_list("parts", parts)]:
+        body["parts_base64"] = boundaries
+    await keys.call_json("PUT", route, body, None)
+
+
+async def delete_feed(keys: Keys, name: str) -> None:
+    try:
+        await keys.caller.call(keys.json_request("DELETE", _route_of(keys, name)))
+    except InvalidRequest as error:
+        if error.code != "no_such_feed":  # An earlier attempt may have deleted it.
+            raise
+
+
+def _route_of(keys: Keys, name: str) -> str:
+    keys.require_sharded("feeds")
+    if not (isinstance(name, str) and re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}", name)):
+        raise InvalidRequest(
+            "the name of a feed must have 1 to 64 letters, digits, '.', '_' or '-', and begin "
+            "with a letter or a digit"
+        )
+    return f"feeds/{name}"
+
+
 class Consumer(Watcher):
     NAME = "feed"
 
@@ -44,24 +88,26 @@ class Consumer(Watcher):
     _late_ack: Repeater | None = None
 
     def __init__(
-        self, keys: Keys, name: str, position: str | None, checkpoint: float, mode: FeedMode
+        self, keys: Keys, name: str, position: str | None, checkpoint: float | None,
+        mode: FeedMode, part: int | None,
     ) -> None:
         super().__init__(keys, {}, status=mode.status)
-        keys.require_sharded("feeds")
-        if not (isinstance(name, str) and re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}", name)):
-            raise InvalidRequest(
-                "the name of a feed must have 1 to 64 letters, digits, '.', '_' or '-', and begin "
-                "with a letter or a digit"
-            )
-        if not (type(checkpoint) in (int, float) and 0.1 <= checkpoint <= 3600):
+        self._route = _route_of(keys, name)
+        seconds = CHECKPOINT_SECONDS if checkpoint is None else checkpoint
+        if not (type(seconds) in (int, float) and 0.1 <= seconds <= 3600):
             raise InvalidRequest("checkpoint must be a number of seconds from 0.1 to 3600")
         if not all(isinstance(option, bool) for option in mode):
             raise InvalidRequest(f"these options must be True or False: {', '.join(mode._fields)}")
         if mode.peek and (mode.exclusive or mode.take_over):
             raise InvalidRequest("peek cannot be combined with exclusive or take_over")
+        self._part: Json = {}  # The field that names it, if there is one.
+        if part is not None:
+            self._part = {"part": checked_int("part", part, 0, PARTS_MAX - 1)}
+            mode = mode._replace(exclusive=not mode.peek)
         self._mode = mode
-        self._route = f"feeds/{name}"
-        self._interval = f"{round(checkpoint * 1000)}ms"
+        self._reading: Json = self._part | {"idle": mode.status}
+        if part is None or checkpoint is not None:
+            self._reading["checkpoint"] = f"{round(seconds * 1000)}ms"
         self._position = None if position is None else checked_position(position)
         self._pages: Pages | None = None
         self._loss: Compacted | None = None
@@ -69,7 +115,7 @@ class Consumer(Watcher):
         self._instance = os.urandom(8).hex()
         self._session: Json = {}  # The field that names it, if there is one.
         self._current_at: datetime | None = None
-        self._progress_seconds = min(checkpoint, PROGRESS_SECONDS)
+        self._progress_seconds = min(seconds, PROGRESS_SECONDS)
         self._reported_position = self._position
         self._reported_at = now()
 
@@ -100,6 +146,9 @@ class Consumer(Watcher):
             raise too_old()
         if feed["compact"] and not mode.compact:
             raise _unexpectedly_compact()
+        if feed.get("parts") and not (self._part or mode.peek):
+            # A restart would otherwise disturb the consumers of all parts.
+            raise InvalidRequest("the feed has parts: choose one with the option part, or use peek")
         if mode.needs_session():
             await self._open_session(deadline)
         elif self._position is None and not mode.peek:
@@ -116,7 +165,7 @@ class Consumer(Watcher):
         self._reported_at = now()
 
     async def _open_session(self, deadline: float) -> None:
-        body: Json = {"instance": self._instance, "take_over": self._mode.take_over}
+        body: Json = self._part | {"instance": self._instance, "take_over": self._mode.take_over}
         if self._position is not None:
             body["position"] = self._position
         opened = await self._keys.call_json("POST", f"{self._route}/open", body, deadline)
@@ -131,7 +180,7 @@ class Consumer(Watcher):
         self._has_opened = True
 
     def _stream_request(self) -> Request:
-        body = self._session | {"checkpoint": self._interval, "idle": self._mode.status}
+        body = self._session | self._reading
         if self._position is not None:
             body["position"] = self._position
         return self._keys.json_request("POST", f"{self._route}/read", body)
@@ -151,6 +200,10 @@ class Consumer(Watcher):
                 self._current_at = event.time
             return event
         return None
+
+    def _needs_progress(self, has_moved: bool) -> bool:
+        """A position that came too early for _is_due() is offered again after each later piece."""
+        return self._position is not None and (self._mode.status or bool(self._part))
 
     def _is_due(self, progress: Event) -> bool:
         is_new = progress.position != self._reported_position
@@ -196,7 +249,7 @@ class Consumer(Watcher):
         return functools.partial(self._keys.ttl, sender=sender)
 
     async def ack(self, position: str) -> None:
-        body = {"position": checked_position(position)}
+        body = self._part | {"position": checked_position(position)}
         if self.is_closed():
             raise InvalidRequest("the feed is closed", "closed")
         if self._mode.peek:

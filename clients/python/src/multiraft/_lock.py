@@ -168,6 +168,12 @@ class Lease:
             self._lost.set()
         return delay
 
+    async def surrender(self) -> None:
+        """Makes the lock lost. Its key stays until it is released or expires."""
+        self._lost.set()
+        if self._stop_renewing:
+            await self._stop_renewing()
+
     async def _give_up(self) -> None:
         self._lost.set()
         await self.release()

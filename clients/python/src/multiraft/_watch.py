@@ -320,8 +320,11 @@ class Watcher:
             self._failures, self._failed_address = 0, None
         self._position = position
         self._queue += events
-        if has_moved and self._reports_status:
+        if self._needs_progress(has_moved):
             self._queue.append(Event("progress", position=self._position))
+
+    def _needs_progress(self, has_moved: bool) -> bool:
+        return has_moved and self._reports_status
 
     def _on_connected(self) -> None:
         if self._keys.replacements is None:

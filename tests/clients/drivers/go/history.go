@@ -55,6 +55,23 @@ func (r *request) snapshot(ctx context.Context) (any, error) {
 	return object{"id": snapshot.ID(), "position": snapshot.Position(), "time": snapshot.Time().UnixMilli()}, nil
 }
 
+func (r *request) createFeed(ctx context.Context) error {
+	options := multiraft.CreateFeedOptions{
+		Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Compact: r.Compact,
+	}
+	for _, boundary := range r.Parts {
+		options.Parts = append(options.Parts, string(boundary))
+	}
+	return r.db().CreateFeed(ctx, r.Feed, options)
+}
+
+func (r *request) feed(ctx context.Context) (*multiraft.Feed, error) {
+	if r.Part != nil {
+		return r.db().FeedPart(ctx, r.Feed, *r.Part, r.feedOptions())
+	}
+	return r.db().Feed(ctx, r.Feed, r.feedOptions())
+}
+
 func (r *request) feedOptions() multiraft.FeedOptions {
 	return multiraft.FeedOptions{Position: r.Position, Checkpoint: secondsOrZero(r.Checkpoint),
 		Compact: r.Compact, Status: r.Status, Exclusive: r.Exclusive, TakeOver: r.TakeOver, Peek: r.Peek}

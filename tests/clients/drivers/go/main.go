@@ -46,8 +46,8 @@ type request struct {
 	SameUser                                   bool            `json:"same_user"`
 	ETag                                       *multiraft.ETag `json:"etag,string"`
 	Exists                                     bool
-	Count                                      *int
-	Keys                                       [][]byte
+	Count, Part                                *int
+	Keys, Parts                                [][]byte
 	Text, Journal                              string
 	Crash                                      bool
 	Runs                                       []int
@@ -55,9 +55,9 @@ type request struct {
 }
 
 var (
-	clients, watchers, locks, snapshots sync.Map
-	errAborted                          = errors.New("aborted by the scenario")
-	kinds                               = map[string]error{
+	clients, watchers, locks, snapshots, shares sync.Map
+	errAborted                                  = errors.New("aborted by the scenario")
+	kinds                                       = map[string]error{
 		"ConditionFailed": multiraft.ErrConditionFailed,
 		"Unavailable":     multiraft.ErrUnavailable,
 		"OutcomeUnknown":  multiraft.ErrOutcomeUnknown,
@@ -274,9 +274,22 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		watchers.Store(r.Name, watcher)
 		return nil, err
 	case "feed":
-		feed, err := r.db().Feed(ctx, r.Feed, r.feedOptions())
+		feed, err := r.feed(ctx)
 		watchers.Store(r.Name, feed)
 		return nil, err
+	case "create_feed":
+		return nil, r.createFeed(ctx)
+	case "delete_feed":
+		return nil, r.db().DeleteFeed(ctx, r.Feed)
+	case "share":
+		share, err := r.db().Share(ctx, string(r.Prefix), *r.Count, seconds(r.TTL))
+		shares.Store(r.Name, share)
+		return nil, err
+	case "next_part":
+		return r.nextPart(load[multiraft.Share](&shares, r.Name))
+	case "unshare":
+		load[multiraft.Share](&shares, r.Name).Close()
+		return nil, nil
 	case "ack":
 		return nil, load[multiraft.Feed](&watchers, r.Name).Ack(ctx, r.Position)
 	case "staleness":
@@ -320,6 +333,15 @@ func (r *request) lock(ctx context.Context) (*multiraft.Lock, error) {
 		return r.db().Lock(ctx, string(r.Key), seconds(r.TTL))
 	}
 	return r.db().LockWithin(ctx, string(r.Key), seconds(r.TTL), seconds(r.Wait))
+}
+
+func (r *request) nextPart(share *multiraft.Share) (any, error) {
+	if !share.Next() {
+		return nil, share.Err()
+	}
+	part, lock := share.Part()
+	locks.Store(fmt.Sprintf("%s/%d", r.Name, part), lock)
+	return part, nil
 }
 
 func (r *request) runLoad(ctx context.Context) object {

@@ -199,6 +199,15 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
             named[name] = await opened(db.watch(**given))
         case "feed":
             named[name] = await opened(db.feed(given.pop("feed"), **given))
+        case "create_feed" | "delete_feed":
+            await result_of(getattr(db, op)(given.pop("feed"), **given))
+        case "share":
+            named[name] = db.share(given.pop("prefix"), given.pop("count"), **given)
+        case "next_part":
+            claimed = await anext(named[name], None) if IS_ASYNC else next(named[name], None)
+            if claimed:
+                part, named[f"{name}/{claimed[0]}"] = claimed
+                return part
         case "ack":
             await result_of(named[name].ack(**given))
         case "staleness":
@@ -216,7 +225,7 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
             return await result_of(named[name].next(given["wait"]))
         case "next":
             return await anext(named[name]) if IS_ASYNC else next(named[name])
-        case "unwatch" | "release":
+        case "unwatch" | "release" | "unshare":
             await result_of(named[name].close())
         case "lock":
             named[name] = await result_of(db.lock(**given).acquire())
@@ -236,8 +245,8 @@ def from_json(fields: Json) -> Json:
         fields[name] = int(fields[name])
     if "number" in fields:
         fields["to"] = int(fields.pop("number"))
-    if "keys" in fields:
-        fields["keys"] = [base64.b64decode(key) for key in fields["keys"]]
+    for name in fields.keys() & {"keys", "parts"}:
+        fields[name] = [base64.b64decode(key) for key in fields[name]]
     return fields
 
 

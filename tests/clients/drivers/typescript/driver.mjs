@@ -12,10 +12,11 @@ const clients = new Map();
 const watches = new Map();
 const locks = new Map();
 const snapshots = new Map();
+const shares = new Map();
 
 function decode(name, value) {
   if (value === null) return undefined;
-  if (name === "keys") return value.map((key) => Buffer.from(key, "base64"));
+  if (["keys", "parts"].includes(name)) return value.map((key) => Buffer.from(key, "base64"));
   return BYTE_FIELDS.includes(name) ? Buffer.from(value, "base64") : value;
 }
 
@@ -142,8 +143,24 @@ const operations = {
   feed(db, { name, feed, position, checkpoint, signal, ...request }) {
     const { compact, status, exclusive, take_over: takeOver, peek } = request;
     const options = { position, checkpoint, compact, status, exclusive, takeOver, peek, signal };
-    watches.set(name, db.feed(feed, options));
+    watches.set(name, db.feed(feed, { ...options, part: request.part }));
     return watches.get(name).ready;
+  },
+  create_feed: (db, { feed, prefix, start, end, compact, parts, signal }) =>
+    db.createFeed(feed, { prefix, start, end, compact, parts, signal }),
+  delete_feed: (db, { feed, signal }) => db.deleteFeed(feed, { signal }),
+  share(db, { name, prefix, count, ttl }) {
+    const ending = new AbortController();
+    shares.set(name, { ending, parts: db.share(prefix, count, { ttl, signal: ending.signal }) });
+  },
+  async next_part(_, { name }) {
+    const { value } = await shares.get(name).parts.next();
+    if (value) locks.set(`${name}/${value.part}`, value.lock);
+    return value?.part;
+  },
+  async unshare(_, { name }) {
+    shares.get(name).ending.abort();
+    await shares.get(name).parts.return();
   },
   ack: (_, { name, position, signal }) => watches.get(name).ack(position, { signal }),
   staleness: (_, { name }) => watches.get(name).staleness, // JSON turns infinity into null.
