@@ -1,6 +1,7 @@
 """The code of docs/use/recipes.md, with each recipe's keys in several ranges."""
 
 import contextlib
+import itertools
 import random
 import re
 import subprocess
@@ -14,8 +15,10 @@ import pytest
 import recipes
 from harness import ROOT, STEADY, eventually
 
-BOUNDARIES = ["files/used/", "jobs/input/", "users/city/Oslo/3", "users/email/", "users/id/"]
-users, quota, jobs = map(recipes.load, ("users", "quota", "jobs"))
+BOUNDARIES = ["files/used/", "jobs/input/", "outbox/log/", "outbox/relay", "queue/log/",
+              "queue/log/5", "queue/share/", "users/city/Oslo/3", "users/email/", "users/id/"]
+users, quota, outbox, work_queue, jobs = map(
+    recipes.load, ("users", "quota", "outbox", "work_queue", "jobs"))
 
 
 @pytest.fixture(scope="module")
@@ -30,7 +33,7 @@ def node(new_shared_cluster):
 def db(node):
     with multiraft.Client([node.url], timeout=120) as client:
         yield client
-        for prefix in "files/", "jobs/", "users/":
+        for prefix in "files/", "jobs/", "outbox/", "queue/", "users/":
             client.delete_prefix(prefix)
 
 
@@ -57,7 +60,7 @@ def ids_in(txn, *cities, **page):
 @pytest.mark.smoke
 def test_Examples_PrintWhatThePageSays(node, run_program):
     assert node.ask("PUT", "/v1/feeds/stock", {"prefix": "stock/", "compact": True}).status == 200
-    assert len(recipes.EXAMPLES) == len(recipes.MODULES)
+    assert len(recipes.EXAMPLES) == len(recipes.MODULES.keys() - {"jobs"})
     for code in recipes.EXAMPLES:
         done = run_program(code)
         assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
@@ -125,6 +128,81 @@ def test_Quota_IsFilledExactly_AndLetsATenantAboveItShrink(db):
     assert store(names[1], 6)
     db.transact(lambda txn: [quota.remove(txn, "ada", name) for name in (*names, "missing")])
     assert [item.text for item in db.scan("files/")] == ["0"]
+
+
+def test_Outbox_SendsMessagesInTheOrderOfCommits_AlsoIfItsRelayFails(db):
+    def count(txn):
+        number = int(item.value) + 1 if (item := txn.get("files/number")) else 1
+        txn.put("files/number", str(number))
+        outbox.publish(txn, str(number))
+
+    def send(key, message):
+        if key > max(received, default=b""):
+            received[key] = int(message)
+            if len(received) == 60:
+                stop.set()
+            elif len(received) % 7 == 0:
+                raise ConnectionError
+
+    def relay():
+        while not stop.is_set():
+            with contextlib.suppress(ConnectionError):
+                outbox.relay(db, send, stop)
+
+    received, stop = {}, threading.Event()
+    with ThreadPoolExecutor(6) as pool:
+        relays = [pool.submit(relay) for _ in range(2)]
+        try:
+            list(pool.map(lambda _: db.transact(count), range(60)))
+            assert stop.wait(120)
+        finally:
+            stop.set()
+    for each in relays:
+        each.result()
+    assert (list(received.values()), db.count(outbox.LOG)) == (list(range(1, 61)), 0)
+
+
+def test_Queue_RunsEachJobOnceAndInOrder_WhileWorkersJoinFailAndLeave(db):
+    def handle(txn, job):
+        if job in failing:
+            failing.remove(job)
+            raise ValueError(job)
+        topic, number = job.decode().split()
+        earlier = txn.get(f"files/{topic}")
+        txn.put(f"files/{topic}", f"{earlier.text if earlier else ''}{number}")
+
+    def submit(*numbers):
+        for number, topic in itertools.product(numbers, topics):
+            db.transact(lambda txn: work_queue.submit(txn, topic, f"{topic} {number}"))
+
+    topics, failing = [f"topic-{number}" for number in range(24)], {b"topic-3 1", b"topic-7 4"}
+    shares = [db.share("queue/share/", work_queue.LOGS) for _ in range(3)]
+    with ThreadPoolExecutor(3) as pool, shares[0], shares[1], shares[2]:
+        workers = []
+        for number, share in enumerate(shares):
+            workers.append(pool.submit(work_queue.work, db, share, handle))
+            submit(2 * number, 2 * number + 1)
+            eventually(lambda: not db.count("queue/log/"), "an empty queue", 120)
+        shares[0].close()
+        submit(6, 7)
+        eventually(lambda: not db.count("queue/log/"), "an empty queue", 120)
+    for worker in workers:
+        worker.result()
+    assert [item.text for item in db.scan("files/")] == ["01234567"] * len(topics)
+    assert not failing and db.count("queue/share/") == 0
+
+
+def test_Queue_OfAKilledWorker_IsTakenOver(db, run_program):
+    db.transact(lambda txn: work_queue.submit(txn, "topic", "job"))
+    killed = run_program(
+        "import multiraft, signal, work_queue\n"
+        "db, die = multiraft.Client(), lambda txn, job: signal.raise_signal(signal.SIGKILL)\n"
+        "work_queue.work(db, db.share('queue/share/', work_queue.LOGS, ttl=3), die)")
+    assert killed.returncode == -9
+    with ThreadPoolExecutor(1) as pool, db.share("queue/share/", work_queue.LOGS) as share:
+        pool.submit(work_queue.work, db, share, lambda txn, job: txn.add(b"files/" + job))
+        eventually(lambda: not db.count("queue/log/"), "an empty queue", 120)
+    assert db.get("files/job").text == "1"
 
 
 def test_SixteenWorkers_RarelyClaimTheSameJob(db, monkeypatch):
