@@ -56,7 +56,7 @@ APPLICATIONS = (
     Application("shop", (sys.executable, PROGRAMS / "shop.py"), invariants.Shop,
                 "writer:sharded:shop/", ("shop/", "shop/settings/", "shop/totals/")),
     Application("files", (sys.executable, PROGRAMS / "files.py"), invariants.Files,
-                "writer:sharded:files/", ("files/", "files/modified", "files/used/")),
+                "writer:sharded:files/", ("files/", "files/log/", "files/modified", "files/used/")),
     Application("etcd", (sys.executable, PROGRAMS / "etcd_counter.py"), invariants.EtcdCounter,
                 is_direct=True),
 )

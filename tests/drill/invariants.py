@@ -129,7 +129,8 @@ def check_shop(items: dict[str, str]) -> dict[str, int]:
 class Files(Invariants):
     """The quota is exact, and the directory has the time of the latest create.
 
-    A file is named by its tick, which is the time of its create.
+    A reader that follows the log finds each create once, in the order of commits, and no entry
+    appears behind it. A file is named by its tick, which is the time of its create.
     """
 
     LIMIT = 12
@@ -140,12 +141,18 @@ class Files(Invariants):
         # For each open create, all other files that may have existed while it ran.
         self.rivals: dict[int, set[int]] = {}
         self.latest_applied = self.latest_possible = self.modified = 0
+        self.log: dict[str, int] = {}  # The entries that the reader has found, in their order.
+        self.unlogged: set[int] = set()  # These creates were applied, and have not been found yet.
+        # For each create that may still be found, those that must come before it.
+        self.predecessors: dict[int, set[int]] = {}
+        self.due: set[int] = set()  # The reader's current scan must find these.
 
     def creating(self, tick: int) -> None:
         for rivals in self.rivals.values():
             rivals.add(tick)
         self.rivals[tick] = set(self.possible)
         self.possible.add(tick)
+        self.predecessors[tick] = set(self.unlogged)
 
     def created(self, tick: int, outcome: str) -> None:
         rivals = self.rivals.pop(tick)
@@ -153,13 +160,33 @@ class Files(Invariants):
             require(len(rivals) >= self.LIMIT,
                     f"a create is refused although there are at most {len(rivals)} files")
         if outcome in ("refused", NOT_APPLIED):
+            require(self.predecessors.pop(tick, None) is not None,
+                    f"the log has the create {tick}, which has failed")
             self.possible.remove(tick)
             return
         self.latest_possible = max(self.latest_possible, tick)
         if outcome == APPLIED:
             self.certain.add(tick)
+            if tick in self.predecessors:
+                self.unlogged.add(tick)
             self.latest_applied = max(self.latest_applied, tick)
             require(len(self.certain) <= self.LIMIT, f"{len(self.certain)} files exceed the quota")
+
+    def tailing(self) -> None:
+        self.due = set(self.unlogged)
+
+    def logged(self, key: str, tick: int) -> None:
+        last = next(reversed(self.log), "")
+        require(key > last, f"the log has {key} after {last}")
+        require(tick in self.predecessors, f"the create {tick} is logged twice, or has failed")
+        overtaken = self.predecessors.pop(tick) & self.unlogged
+        require(not overtaken, f"the log has the create {tick} before {sorted(overtaken)}")
+        self.log[key] = tick
+        self.unlogged.discard(tick)
+
+    def tailed(self) -> None:
+        missed = self.due & self.unlogged
+        require(not missed, f"the reader of the log has missed the creates {sorted(missed)}")
 
     def removing(self, tick: int) -> None:
         self.certain.discard(tick)
@@ -180,17 +207,30 @@ class Files(Invariants):
                 f"the files are {sorted(ticks)} instead of {sorted(self.certain)}")
         require(self.latest_applied <= modified <= self.latest_possible,
                 f"the directory's time is {modified} instead of {self.latest_applied}")
+        # A create with an unknown outcome may commit after the reader's last scan.
+        last = next(reversed(self.log), "")
+        passed = {key: tick for key, tick in log_of(items).items() if key <= last}
+        differences = sorted(passed.items() ^ self.log.items())
+        require(not differences, f"the log and its reader differ in {differences}")
         self.is_complete = True
 
 
+def log_of(items: dict[str, str]) -> dict[str, int]:
+    return {key: int(tick) for key, tick in items.items() if key.startswith("files/log/")}
+
+
 def check_files(items: dict[str, str]) -> tuple[set[int], int]:
-    """Compares the counters of one state with its files. Returns their ticks, and the time."""
+    """Compares the counters and the log of a state with its files. Returns ticks and the time."""
     ticks = {int(key.split("/")[-1]) for key in items if key.startswith("files/data/")}
     used, modified = (int(items.get(key, 0)) for key in ("files/used/drill", "files/modified"))
     require(used == len(ticks) <= Files.LIMIT,
             f"the quota of {Files.LIMIT} has counted {used} of {len(ticks)} files")
     require(all(tick <= modified for tick in ticks),
             f"the directory's time is {modified}, but it has the files {sorted(ticks)}")
+    logged = set(log_of(items).values())
+    require(ticks <= logged, f"the log lacks the files {sorted(ticks - logged)}")
+    require(max(logged, default=0) == modified,
+            f"the directory's time is {modified}, but the log ends at {max(logged, default=0)}")
     return ticks, modified
 
 

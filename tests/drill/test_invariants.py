@@ -61,8 +61,13 @@ def creates(*ticks, outcome="applied"):
             for each in (fact("creating", tick=tick), fact("created", tick=tick, outcome=outcome))]
 
 
-def files_closed(ticks, modified, used=None):
+def logged(*ticks):
+    return [fact("logged", key=f"files/log/{tick:02}", tick=tick) for tick in ticks]
+
+
+def files_closed(ticks, modified, used=None, log=None):
     items = {f"files/data/drill/ada/{tick}": "x" for tick in ticks}
+    items |= {f"files/log/{tick:02}": str(tick) for tick in log or {*ticks, modified}}
     counters = {"files/used/drill": str(used or len(ticks)), "files/modified": str(modified)}
     return fact("closed", items=items | counters)
 
@@ -91,7 +96,8 @@ ALLOWED = {
     "files": [*creates(*range(1, 12)), *creates(12, outcome="unknown"), fact("creating", tick=13),
               fact("removing", tick=1), fact("removed", tick=1),
               fact("created", tick=13, outcome="refused"), fact("audit", used=11, modified=12),
-              files_closed(range(2, 13), 12)],
+              fact("tailing"), *logged(*range(1, 12)), fact("tailed"),
+              files_closed(range(2, 13), 12, log=range(1, 13))],
     "etcd": [incremented(0), fact("watched", value=1), fact("watched", value=2),
              incremented(2, attempts=2), fact("stopped")],
 }
@@ -99,6 +105,17 @@ ALLOWED = {
 VIOLATIONS = [
     ("files", "13 files exceed", creates(*range(1, 14))),
     ("files", "at most 11 files", creates(*range(1, 12)) + creates(12, outcome="refused")),
+    ("files", "missed the creates", [*creates(1, 2), fact("tailing"), *logged(1), fact("tailed")]),
+    ("files", "create 2 before", creates(1, 2) + logged(2)),
+    ("files", "log/01 after", creates(1, 2, outcome="unknown") + logged(2, 1)),
+    ("files", "logged twice", [*creates(1), *logged(1), fact("logged", key="files/log/9", tick=1)]),
+    ("files", "or has failed", creates(1, outcome="not_applied") + logged(1)),
+    ("files", "which has failed", [fact("creating", tick=1), *logged(1),
+                                   fact("created", tick=1, outcome="not_applied")]),
+    ("files", "its reader differ", [*creates(1, 2, outcome="unknown"), *logged(2),
+                                    files_closed([1, 2], 2)]),
+    ("files", "lacks the files", [files_closed([1, 2], 2, log=[2])]),
+    ("files", "the log ends at 2", [files_closed([1], 1, log=[1, 2])]),
     ("files", "counted 2 of 1", [files_closed([1], 1, used=2)]),
     ("files", "counted 13 of 13", [files_closed(range(13), 13)]),
     ("files", "but it has the files", [files_closed([1, 2], 1)]),
@@ -184,7 +201,7 @@ def test_Export_WithHalfATransferOrWithoutABranch_IsRejected():
 @pytest.mark.parametrize("half", [
     {"bank/0/1": b"900"}, {"ledger/0": b"2900"}, {"users/city/Rome/1": b"1"},
     {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}, {"shop/orders/ada/1": b"2"},
-    {"files/used/drill": b"1"}])
+    {"files/used/drill": b"1"}, {"files/log/01": b"1"}])
 def test_RestorePoint_WithHalfATransaction_IsRejected(half):
     items = {f"bank/{account}/{branch}": b"1000" for account in range(3) for branch in range(8)}
     items |= {

@@ -1,4 +1,7 @@
-"""Writers fill the manual's hard quota, and each create raises the time of their one directory."""
+"""Writers fill the manual's hard quota, and a reader follows the log of their creates.
+
+Each create also raises the time of their one directory.
+"""
 
 import contextlib
 import itertools
@@ -10,15 +13,16 @@ import recipes
 from reporting import announce_ready, call, report, stopping
 
 TENANT, MODIFIED, LIMIT = "drill", "files/modified", 12
+LOG = b"files/log/"
 WRITERS = ("ada", "bob", "cy")
-PAUSE_S, AUDIT_PAUSE_S, PROBE_TIMEOUT_S = 1, 2, 2
+PAUSE_S, AUDIT_PAUSE_S, TAIL_PAUSE_S, PROBE_TIMEOUT_S = 1, 2, 0.3, 2
 
 quota = recipes.load("quota")
 ticks = itertools.count(1)  # The time of the directory, which no clock can disturb.
 
 
 def wait_for_upgrade(db: multiraft.Client) -> None:
-    """Bounds need cluster version 7. Until then, a read shows that the application is alive."""
+    """Bounds and logs need cluster version 7. Until then, a read shows that the program lives."""
     with multiraft.Client(timeout=PROBE_TIMEOUT_S) as impatient:
         while not stopping.is_set():
             with contextlib.suppress(multiraft.Error):
@@ -33,6 +37,7 @@ def create(db: multiraft.Client, name: str, tick: int) -> bool:
     def function(txn: multiraft.Transaction) -> None:
         quota.save(txn, TENANT, name, b"x", LIMIT)
         txn.max(MODIFIED, tick)
+        txn.append(LOG, str(tick))
 
     try:
         db.transact(function)
@@ -72,16 +77,37 @@ def audit(db: multiraft.Client) -> None:
             report(fact="audit", used=used, modified=modified)
 
 
+class Tail:
+    """It reads only the entries after the last one that it has seen."""
+
+    def __init__(self, db: multiraft.Client) -> None:
+        self.db, self.cursor = db, LOG
+
+    def advance(self) -> None:
+        report(fact="tailing")
+        for entry in self.db.scan(LOG, start=self.cursor + b"\0"):
+            self.cursor = entry.key
+            report(fact="logged", key=entry.key.decode(), tick=int(entry.value))
+        report(fact="tailed")
+
+    def follow(self) -> None:
+        while not stopping.wait(TAIL_PAUSE_S):
+            with call("tail"):
+                self.advance()
+
+
 def main() -> None:
     with multiraft.Client() as db:
         announce_ready()
         wait_for_upgrade(db)
         threads = [threading.Thread(target=write, args=(db, writer)) for writer in WRITERS]
-        threads.append(threading.Thread(target=audit, args=[db]))
+        tail = Tail(db)
+        threads += [threading.Thread(target=audit, args=[db]), threading.Thread(target=tail.follow)]
         for thread in threads:
             thread.start()
         for thread in threads:
             thread.join()
+        tail.advance()
         report(fact="closed", items={item.key.decode(): item.text for item in db.scan("files/")})
 
 
