@@ -55,6 +55,28 @@ TEST(FeedBody, HasASpanAndAUser) {
   EXPECT_THAT(parse_feed_body(R"({"ttl":5})", body), HasSubstr("is not known"));
 }
 
+TEST(FeedBody, Parts_AreAListOfKeys) {
+  FeedBody body;
+  ASSERT_EQ(parse_feed_body(R"({"parts":["a","b"],"user":"shop"})", body), "");
+  EXPECT_THAT(body.parts, testing::ElementsAre("a", "b"));
+  ASSERT_EQ(parse_feed_body(R"({"parts_base64":["/w=="]})", body), "");
+  EXPECT_THAT(body.parts, testing::ElementsAre("\xff"));
+  for (const auto text : {R"({"parts":"a"})", R"({"parts":[4]})", R"({"parts":[["a"]]})"}) {
+    EXPECT_THAT(parse_feed_body(text, body), HasSubstr("is not a list of strings"));
+  }
+  EXPECT_THAT(parse_feed_body(R"({"parts":[],"parts_base64":[]})", body), HasSubstr("only one"));
+  EXPECT_THAT(parse_feed_body(R"({"parts_base64":["*"]})", body), HasSubstr("not base64"));
+}
+
+TEST(ConsumerBody, Part_IsANumberThatDoesNotWrap) {
+  ConsumerBody body;
+  ASSERT_EQ(parse_consumer_body(R"({"part":4294967296})", ConsumerCall::kRead, body), "");
+  EXPECT_EQ(body.part, UINT32_MAX);
+  ASSERT_EQ(parse_consumer_body("{}", ConsumerCall::kOpen, body), "");
+  EXPECT_EQ(body.part, std::nullopt);
+  EXPECT_NE(parse_consumer_body(R"({"part":-1})", ConsumerCall::kAcknowledge, body), "");
+}
+
 TEST(PositionBody, Position_MayBeAbsentButNotEmpty) {
   std::string position;
   EXPECT_EQ(parse_position_body(R"({"position":"h:1"})", position), "");

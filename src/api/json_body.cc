@@ -18,6 +18,8 @@ using Error = boost::system::error_code;
 using JsonView = boost::json::string_view;
 
 constexpr size_t kQuotedBytesMax = 40;
+/// It exceeds what any field accepts, so that a longer list still gets the error of its field.
+constexpr size_t kListedTextsMax = 256;
 
 /// Text from a client, for use in a message: printable ASCII, of limited length.
 std::string in_quotes(std::string_view text) {
@@ -32,7 +34,7 @@ void append_up_to(std::string& out, JsonView text, size_t bytes_max) {
   out.append(text.data(), std::min(text.size(), bytes_max - std::min(bytes_max, out.size())));
 }
 
-/// A known field of an object. It has one of the four places for its value.
+/// A known field of an object. It has one of the five places for its value.
 struct Field {
   std::string_view name;
   std::string_view type;  ///< For messages, like "a string".
@@ -42,6 +44,7 @@ struct Field {
   bool* flag = nullptr;
   bool required = true;
   bool seen = false;
+  std::vector<std::string>* texts = nullptr;
 };
 
 /// Handles Boost.JSON's events for one flat object, without building a document. Contents of
@@ -70,7 +73,9 @@ class ObjectHandler {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     ++depth_;
     if (field_ == nullptr) return true;
-    return depth_ == 2 && field_->nodes != nullptr ? true : wrong_type(error);
+    return depth_ == 2 && (field_->nodes != nullptr || field_->texts != nullptr)
+               ? true
+               : wrong_type(error);
   }
   bool on_array_end(size_t, Error&) {
     --depth_;
@@ -99,13 +104,19 @@ class ObjectHandler {
   bool on_string_part(JsonView text, size_t, Error& error) {
     if (depth_ == 0) return fail("the body is not a JSON object", error);
     if (field_ == nullptr) return true;
-    if (depth_ != 1 || field_->text == nullptr) return wrong_type(error);
+    const bool is_listed = depth_ == 2 && field_->texts != nullptr;
+    if (!is_listed && (depth_ != 1 || field_->text == nullptr)) return wrong_type(error);
     // One byte above the limit is enough for the error.
-    append_up_to(*field_->text, text, limits::kValueBytesMax + 1);
+    append_up_to(is_listed ? listed_ : *field_->text, text, limits::kValueBytesMax + 1);
     return true;
   }
   bool on_string(JsonView text, size_t size, Error& error) {
-    return on_string_part(text, size, error);
+    if (!on_string_part(text, size, error)) return false;
+    if (field_ != nullptr && field_->texts != nullptr && field_->texts->size() < kListedTextsMax) {
+      field_->texts->push_back(listed_);
+    }
+    listed_.clear();
+    return true;
   }
 
   bool on_number_part(JsonView, Error&) { return true; }
@@ -121,7 +132,7 @@ class ObjectHandler {
       *field_->number = number;
       return true;
     }
-    if (depth_ != 2) return wrong_type(error);
+    if (depth_ != 2 || field_->nodes == nullptr) return wrong_type(error);
     // Within the list of nodes. One node above the limit is enough for the error.
     if (field_->nodes->size() <= limits::kGroupMembersMax) field_->nodes->push_back(NodeId(number));
     return true;
@@ -164,6 +175,7 @@ class ObjectHandler {
   const std::span<Field> fields_;
   Field* field_ = nullptr;  ///< Null: an unknown one.
   std::string key_;
+  std::string listed_;  ///< The current item of Field::texts.
   int depth_ = 0;
 };
 
@@ -224,6 +236,10 @@ Field optional_text(std::string_view name, std::string& text) {
 
 Field optional_flag(std::string_view name, bool& flag) {
   return {.name = name, .type = "true or false", .flag = &flag, .required = false};
+}
+
+Field optional_texts(std::string_view name, std::vector<std::string>& texts) {
+  return {.name = name, .type = "a list of strings", .required = false, .texts = &texts};
 }
 
 /// Parses an object that may have a span and the fields `others`.
@@ -326,11 +342,20 @@ std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& t
 
 std::string parse_feed_body(std::string_view text, FeedBody& out) {
   out.user.clear();
+  out.parts.clear();
   bool compact = false;
-  Field fields[] = {optional_text("user", out.user), optional_flag("compact", compact)};
+  Field fields[] = {optional_text("user", out.user), optional_flag("compact", compact),
+                    optional_texts("parts", out.parts), optional_texts("parts_base64", out.parts)};
   std::string wrong = parse_object_with_span(object_or_empty(text), out.span, fields);
   out.compact = fields[1].seen ? std::optional(compact) : std::nullopt;
-  return wrong;
+  if (!wrong.empty() || !fields[3].seen) return wrong;
+  if (fields[2].seen) return R"("parts" and "parts_base64" mean the same: send only one of them)";
+  for (std::string& key : out.parts) {
+    std::optional<std::string> decoded = decode_base64(key);
+    if (!decoded) return R"(an item of the field "parts_base64" is not base64)";
+    key = std::move(*decoded);
+  }
+  return {};
 }
 
 std::string parse_new_fence_body(std::string_view text, FenceBody& out) {
@@ -367,7 +392,11 @@ std::string parse_consumer_body(std::string_view text, ConsumerCall call, Consum
     fields.push_back(optional_text("checkpoint", out.checkpoint));
     fields.push_back(optional_flag("idle", out.reports_idle));
   }
+  uint64_t part = 0;
+  fields.push_back(
+      {.name = "part", .type = "a whole number, 0 or more", .number = &part, .required = false});
   std::string wrong = parse_flat_object(object_or_empty(text), fields);
+  if (fields.back().seen) out.part = static_cast<uint32_t>(std::min<uint64_t>(part, UINT32_MAX));
   // A client that has lost its position by mistake must not silently start again.
   for (const Field& field : fields) {
     if (wrong.empty() && field.seen && field.text != nullptr && field.text->empty()) {

@@ -48,6 +48,7 @@ struct FeedBody {
   SpanFields span;
   std::string user;  ///< May be empty.
   std::optional<bool> compact;
+  std::vector<std::string> parts;  ///< The boundaries between them. They are not checked yet.
 };
 
 /// The body of a new write fence, or of a change of one.
@@ -65,6 +66,7 @@ enum class ConsumerCall : uint8_t { kOpen, kRead, kAcknowledge };
 struct ConsumerBody {
   std::string position;
   std::string session;  ///< Not for kOpen.
+  std::optional<uint32_t> part;
   // -- Only for kOpen.
   bool takes_over = false;
   std::string instance;

@@ -29,6 +29,7 @@ client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
   json::object body{{"checkpoint", interval_text(query)}};
   if (!query.position.empty()) body["position"] = query.position;
   if (!feed.session.empty()) body["session"] = feed.session;
+  if (feed.part) body["part"] = *feed.part;
   if (feed.reports_idle) body["idle"] = true;
   client::Request request = client_api::read_feed(feed.name, body).request;
   if (feed.has_heartbeats) request.fields.push_back({"Multiraft-Heartbeat", "true"});

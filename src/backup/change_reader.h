@@ -58,6 +58,7 @@ struct FeedRoute {
   std::string session{};  ///< Empty for a reader that only looks.
   bool reports_idle = false;
   bool has_heartbeats = false;  ///< Bytes arrive every second, also while nothing changes.
+  std::optional<uint32_t> part{};
 };
 
 struct ChangeQuery {

@@ -15,6 +15,26 @@ namespace json = boost::json;
 /// Each acknowledgement writes to the ranges.
 constexpr int64_t kProgressIntervalNs = env::kSecond;
 
+/// A lost feed admits anyone without a position, also in the place of its consumer.
+bool awaits_own_consumer(const responses::Feed& feed, std::optional<uint32_t> part) {
+  const bool is_lost = feed.state == "lost";
+  if (!part) return feed.has_consumer.value_or(false) && (is_lost || feed.awaits_copy == true);
+  const responses::FeedPart& own = feed.parts->at(*part);
+  return own.has_consumer && (is_lost || own.awaits_copy == true);
+}
+
+/// The cluster would refuse this too, but with the same code as a wrong position.
+Status check_part(const responses::Feed& feed, const FeedOptions& options) {
+  const size_t parts = feed.parts ? feed.parts->size() : 0;
+  if (options.part ? *options.part < parts : parts == 0 || !options.is_exclusive) {
+    return Status::ok();
+  }
+  return {StatusCode::kInvalidArgument,
+          parts == 0 ? "feed " + options.name + " has no parts: leave out --part"
+                     : "feed " + options.name + " is shared in " + std::to_string(parts) +
+                           " parts: name one with --part, from 0 to " + std::to_string(parts - 1)};
+}
+
 }  // namespace
 
 FeedReader::FeedReader(client::Client& client, client::Client& ack_client, env::Environment& env,
@@ -48,28 +68,27 @@ client_api::Failure FeedReader::run(std::string position) {
     // Without a session, only the stream shows whether the cluster can deliver a first copy.
     owes_reset_ = true;
   }
-  ChangeQuery query{
-      .position = std::move(position),
-      .checkpoint_ns = options_.checkpoint_ns,
-      .waits_at_start = true,
-      .feed = FeedRoute{options_.name, session_, options_.reports_idle, options_.has_heartbeats}};
+  ChangeQuery query{.position = std::move(position),
+                    .checkpoint_ns = options_.checkpoint_ns,
+                    .waits_at_start = true,
+                    .feed = FeedRoute{options_.name, session_, options_.reports_idle,
+                                      options_.has_heartbeats, options_.part}};
   failure = read_changes(client_, env_, std::move(query), *this);
   return refused_ack_ ? *refused_ack_ : *failure;
 }
 
 client_api::MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed,
                                                     const std::string& position) {
+  MR_RETURN_IF_ERROR(check_part(feed, options_));
   if (!options_.is_exclusive) return std::nullopt;
   if (!position.empty() && !session_.empty()) return std::nullopt;
   if (options_.makes_compact) {
     if (client_api::MaybeFailure failure = make_compact(feed)) return failure;
   }
   const bool is_new = position.empty() && session_.empty();
-  // A lost feed admits anyone without a position, but a reader that stores its positions would
-  // have a former one if it were the consumer.
+  // A reader that stores its positions would have a former one if it were the consumer.
   if (is_new && options_.former_position.empty() && options_.acknowledges && !options_.takes_over &&
-      feed.has_consumer.value_or(false) &&
-      (feed.state == "lost" || feed.awaits_copy.value_or(false))) {
+      awaits_own_consumer(feed, options_.part)) {
     return Status(StatusCode::kConflict,
                   "feed " + options_.name +
                       " has lost changes, and waits for its consumer to read a new copy");
@@ -99,6 +118,7 @@ client_api::MaybeFailure FeedReader::make_compact(const responses::Feed& feed) {
 client_api::MaybeFailure FeedReader::open_session(const std::string& position) {
   json::object body;
   if (!position.empty()) body["position"] = position;
+  if (options_.part) body["part"] = *options_.part;
   // A reader that begins again after a loss is the consumer, but has no position to prove it.
   if (options_.takes_over || !session_.empty()) body["take_over"] = true;
   // A late copy of this request then returns the same session, instead of ending it.
@@ -140,6 +160,7 @@ Status FeedReader::acknowledge() {
   if (unacknowledged_.empty()) return Status::ok();
   json::object body{{"position", unacknowledged_}};
   if (!session_.empty()) body["session"] = session_;
+  if (options_.part) body["part"] = *options_.part;
   client_api::MaybeFailure failure =
       send(ack_client_, client_api::acknowledge_feed(options_.name, body)).failure();
   if (!failure) unacknowledged_.clear();

@@ -2,6 +2,7 @@
 // The consumer's side of a change feed.
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -42,6 +43,7 @@ struct FeedOptions {
   bool has_heartbeats = false;  ///< For a consumer that implements wants_checkpoint().
   /// For a run without a position: any position that this consumer has had, which identifies it.
   std::string former_position{};
+  std::optional<uint32_t> part{};  ///< Of a feed that workers share.
 };
 
 /// Blocks; one thread.

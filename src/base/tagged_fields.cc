@@ -15,6 +15,8 @@ bool is_known_tag(uint16_t tag) {
     case CallTag::kFenceToken:
     case CallTag::kWatchTenant:
     case CallTag::kWriteTenant:
+    case CallTag::kSlowestParts:
+    case CallTag::kCutWait:
       return true;
   }
   return false;

@@ -29,6 +29,8 @@ enum class CallTag : uint16_t {
   kFenceToken = kRequiredTag | 3,  ///< service::ScanQuery::fence_token, in a scan.
   kWatchTenant = 4,                ///< The tenant of a watch, in the first poll of a session.
   kWriteTenant = 5,                ///< host::Patience::tenant, in a forwarded write.
+  kSlowestParts = 6,               ///< nodes::HistoryReport::slowest_parts, in a self-report.
+  kCutWait = 7,                    ///< service::CutRequest::waited_ns, in a round of a cut.
 };
 
 /// `block` with one more field, whose tag must be higher than all tags in `block`. The caller must

@@ -1,5 +1,8 @@
 // The commands for change feeds.
 
+#include <charconv>
+#include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -13,6 +16,17 @@ namespace multiraft::cli {
 namespace {
 
 const ArgumentSpec kFeedName = {"NAME", "the name of the feed"};
+const OptionSpec kPartOption = {"part", "N", "the part of a feed that workers share, from 0"};
+
+/// Complains and returns false if --part is not a number.
+bool take_part(Session& session, const Arguments& arguments, std::optional<uint32_t>& part) {
+  if (!arguments.has("part")) return true;
+  const std::string& text = arguments.text("part");
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), part.emplace());
+  if (error == std::errc() && end == text.data() + text.size()) return true;
+  session.complain("--part must be the number of a part, as `multiraftctl feed show` lists them");
+  return false;
+}
 
 bool has_feed_name(Session& session, const Arguments& arguments) {
   const std::string& name = arguments.text("NAME");
@@ -24,6 +38,17 @@ bool has_feed_name(Session& session, const Arguments& arguments) {
 bool has_other_consumer(const client_api::Failure& failure) {
   return client_api::has_code(failure, "feed_in_use") ||
          client_api::has_code(failure, "feed_taken_over");
+}
+
+void show_parts(Session& session, const json::value& feed) {
+  json::array parts = rows_of(feed, "parts");
+  for (size_t i = 0; i < parts.size(); ++i) {
+    parts[i] = with_keys_text(std::move(parts[i]));
+    if (parts[i].is_object()) parts[i].as_object()["part"] = i;
+  }
+  session.write("\n");
+  session.show(to_table({{"PART", "part"}, {"KEYS", "keys"}, {"CONSUMER", "has_consumer"}}, parts),
+               feed);
 }
 
 Exit show_feed(Session& session, const TypedAnswer<responses::Feed>& answer) {
@@ -38,8 +63,19 @@ Exit show_feed(Session& session, const TypedAnswer<responses::Feed>& answer) {
                      {"has consumer", "has_consumer"}},
                     with_keys_text(answer.document));
   const responses::Feed& feed = *answer;
+  if (feed.parts) show_parts(session, answer.document);
+  if (feed.slowest_part && feed.lag_seconds > 0) {
+    session.write("The lag is that of part " + std::to_string(*feed.slowest_part) + ".\n");
+  }
   if (feed.lost_detail) {
     session.complain("the feed is lost: " + *feed.lost_detail);
+  } else if (feed.awaits_copy && feed.parts) {
+    std::string numbers;
+    for (size_t i = 0; i < feed.parts->size(); ++i) {
+      if ((*feed.parts)[i].awaits_copy) numbers += " " + std::to_string(i);
+    }
+    session.complain("the feed was lost, and these parts have not acknowledged a complete copy " +
+                     ("since:" + numbers));
   } else if (feed.awaits_copy) {
     session.complain("the feed was lost, and its consumer has not acknowledged a new copy yet");
   }
@@ -57,6 +93,15 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
   if (!span->end.empty()) feed["end_base64"] = encode_base64(span->end);
   if (arguments.has("user")) feed["user"] = arguments.text("user");
   if (arguments.has("compact")) feed["compact"] = true;
+  if (arguments.has("parts")) {
+    json::array& boundaries = feed["parts_base64"].emplace_array();
+    for (const auto key : std::views::split(arguments.text("parts"), ',')) {
+      boundaries.emplace_back(encode_base64(std::string_view(key)));
+    }
+    if (boundaries.empty()) {
+      return session.refuse_usage("--parts needs the keys at which the further parts begin");
+    }
+  }
   const auto answer = session.call(client_api::put_feed(arguments.text("NAME"), feed));
   // `feed list` prints a prefix with a star, but a key may well contain one.
   if (answer && arguments.text("PREFIX").ends_with('*')) {
@@ -97,9 +142,13 @@ Exit run_feed_delete(Session& session, const Arguments& arguments) {
 }
 
 Exit run_feed_ack(Session& session, const Arguments& arguments) {
-  if (!has_feed_name(session, arguments)) return Exit::kUsage;
-  const Answer answer = session.call(client_api::acknowledge_feed(
-      arguments.text("NAME"), json::object{{"position", arguments.text("POSITION")}}));
+  std::optional<uint32_t> part;
+  if (!has_feed_name(session, arguments) || !take_part(session, arguments, part)) {
+    return Exit::kUsage;
+  }
+  json::object body{{"position", arguments.text("POSITION")}};
+  if (part) body["part"] = *part;
+  const Answer answer = session.call(client_api::acknowledge_feed(arguments.text("NAME"), body));
   const bool is_refused =
       client_api::is_history_gone(answer.response) || has_other_consumer(answer.response);
   return is_refused ? Exit::kPrecondition : answer.exit;
@@ -124,7 +173,7 @@ std::string advice_after(const client_api::Failure& end, const Arguments& argume
            "--exclusive. To replace that consumer, which then loses its changes, add --take-over";
   }
   if (client_api::has_code(end, "feed_taken_over")) {
-    return "another process now consumes the feed. Give each consumer a feed of its own";
+    return "another process now consumes the feed. Give each consumer a feed or a part of its own";
   }
   if (!client_api::is_history_gone(end)) return "";
   const bool has_begun_anew = arguments.has("reset-if-lost") || !arguments.has("position");
@@ -146,13 +195,16 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
   if (!require_sharded_keyspace(session, "a feed") || !has_feed_name(session, arguments)) {
     return Exit::kUsage;
   }
+  std::optional<uint32_t> part;
+  if (!take_part(session, arguments, part)) return Exit::kUsage;
   ChangePrinter printer(session);
   Status opened = printer.open(arguments);
   if (opened) opened = printer.choose_progress(arguments);
   if (!opened) return session.refuse_usage(opened.message());
   session.spread_load();
   const std::unique_ptr<client::Client> ack_client = session.another_client();
-  const backup::FeedOptions options = reading_options(arguments, printer);
+  backup::FeedOptions options = reading_options(arguments, printer);
+  options.part = part;
   backup::FeedReader reader(session.client(), *ack_client, session.environment(), options, printer);
   client_api::Failure end = reader.run(printer.first_position());
   for (int failed = 0; client_api::is_history_gone(end) && arguments.has("reset-if-lost");) {
@@ -162,12 +214,12 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
     end = reader.run("");
   }
   if (client_api::has_code(end, "bad_request") && !printer.first_position().empty()) {
+    const std::string subject = part ? "this part" : "this feed";
     return session.refuse_usage(
         arguments.has("position-file")
-            ? arguments.text("position-file") +
-                  " does not contain a position of this feed: name this feed's file, or a new file "
-                  "to begin again with all keys"
-            : "--position is not a position of this feed: for a file, use --position-file");
+            ? arguments.text("position-file") + " does not contain a position of " + subject +
+                  ": name " + subject + "'s file, or a new file to begin again with all keys"
+            : "--position is not a position of " + subject + ": for a file, use --position-file");
   }
   const std::string advice = advice_after(end, arguments, options.is_exclusive);
   const Exit exit = explain_failure(session, std::move(end));
@@ -185,7 +237,8 @@ std::vector<Command> feed_commands() {
         kEndOption,
         {"user", "USER", "the user who may read and acknowledge it"},
         {"compact", "",
-         "keep only the newest value of each key, which costs writers less; also converts a feed"}},
+         "keep only the newest value of each key, which costs writers less; also converts a feed"},
+        {"parts", "KEY,...", "divide it at these keys, so that each part can have a consumer"}},
        run_feed_create,
        kShowsCluster | kChanges},
       {"feed list",
@@ -202,6 +255,7 @@ std::vector<Command> feed_commands() {
          "begin after the position in this file; store each later one there, and acknowledge it"},
         kPositionOption,
         kCheckpointOption,
+        kPartOption,
         {"reset-if-lost", "",
          "if changes are lost, print all keys again instead of exiting with 4"},
         {"progress", "",
@@ -217,7 +271,7 @@ std::vector<Command> feed_commands() {
       {"feed ack",
        "Lets a feed forget the changes up to a position that you have stored.",
        {kFeedName, {"POSITION", "the position of a checkpoint"}},
-       {},
+       {kPartOption},
        run_feed_ack,
        kChangesCluster},
       {"feed delete",

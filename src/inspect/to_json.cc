@@ -117,6 +117,8 @@ std::string_view pin_action_name(kv::PinCommand::Action action) {
       return "advance_keys";
     case kv::PinCommand::Action::kExtend:
       return "extend";
+    case kv::PinCommand::Action::kAdvanceShare:
+      return "advance_share";
   }
   return "unknown";
 }

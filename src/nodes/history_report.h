@@ -46,6 +46,14 @@ struct HistoryReport {
     static constexpr size_t kEncodedBytesMin = 17;
     friend bool operator==(const Loss&, const Loss&) = default;
   };
+  /// The part of a shared feed that holds the change of Feed::lag_seconds.
+  struct SlowestPart {
+    uint64_t number = 0;
+    uint32_t part = 0;
+
+    static constexpr size_t kEncodedBytesMin = 12;
+    friend bool operator==(const SlowestPart&, const SlowestPart&) = default;
+  };
 
   /// The saved rows for which the reporting node has room, in all its replicas. 0: no limit.
   uint64_t node_bytes_max = 0;
@@ -55,6 +63,7 @@ struct HistoryReport {
   /// What `node_bytes_max` is once the node's space is short. 0 unless that is near, or has
   /// happened. It is a tagged field of the SelfReport.
   uint64_t short_bytes_max = 0;
+  std::vector<SlowestPart> slowest_parts = {};  ///< It is a tagged field too.
 
   friend bool operator==(const HistoryReport&, const HistoryReport&) = default;
 };
@@ -72,6 +81,11 @@ void fields(Io& io, T& share) {
 template <class Io, MaybeConst<HistoryReport::Loss> T>
 void fields(Io& io, T& loss) {
   io(loss.number, loss.pinnings, loss.cause);
+}
+
+template <class Io, MaybeConst<HistoryReport::SlowestPart> T>
+void fields(Io& io, T& slowest) {
+  io(slowest.number, slowest.part);
 }
 
 template <class Io, MaybeConst<HistoryReport> T>

@@ -50,8 +50,10 @@ CallPayload encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   visit_last_fields(report, io);
+  const SharedBytes tags =
+      with_tagged({}, CallTag::kShortHistoryBytes, report.history.short_bytes_max);
   return {SharedBytes::copy_of(bytes),
-          with_tagged({}, CallTag::kShortHistoryBytes, report.history.short_bytes_max)};
+          with_tagged(tags, CallTag::kSlowestParts, report.history.slowest_parts)};
 }
 
 std::optional<SelfReport> decode_self_report(const CallPayload& payload) {
@@ -73,6 +75,7 @@ std::optional<SelfReport> decode_self_report(const CallPayload& payload) {
                     [&](auto&... each) { ((in.remaining() > 0 ? io(each) : void()), ...); });
   io.require(
       read_tagged(payload.tags, CallTag::kShortHistoryBytes, report.history.short_bytes_max));
+  io.require(read_tagged(payload.tags, CallTag::kSlowestParts, report.history.slowest_parts));
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (!in.complete()) return std::nullopt;

@@ -273,7 +273,10 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
       version_(version_to_write(*view_, *view_->recovery_marks_, purpose)),
       groups_(view_->groups()),
       lacks_bare_epoch_(purpose == Purpose::kBackup && has_history_to_save(*view_)),
-      lacks_group_marks_(purpose == Purpose::kSnapshot && has_group_marks(*view_)),
+      lacks_feed_parts_(purpose == Purpose::kSnapshot &&
+                        std::ranges::any_of(*view_->feeds(), &FeedRecord::has_sharing_fields)),
+      lacks_group_marks_(lacks_feed_parts_ ||
+                         (purpose == Purpose::kSnapshot && has_group_marks(*view_))),
       lacks_history_(lacks_group_marks_ ||
                      (purpose == Purpose::kSnapshot && has_history_section(*view_))),
       lacks_details_(lacks_history_ ||
@@ -342,6 +345,8 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   for (const BackupRecord& backup : *view_->backups()) io(backup.checks);
   for (const FeedRecord& feed : *view_->feeds()) io(feed.open_restart);
   if (std::exchange(lacks_group_marks_, false)) write_group_marks(out);
+  if (!std::exchange(lacks_feed_parts_, false)) return;
+  for (const FeedRecord& feed : *view_->feeds()) io(feed.parts, feed.is_created_by_user);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -481,6 +486,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   }
   if (version >= kZonesVersion && in.remaining() > 0 && !read_group_marks(in, view)) {
     return corrupt("malformed deleted groups, floors or suspect replicas");
+  }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_feed_parts(in, view)) {
+    return corrupt("malformed parts of feeds");
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version !=

@@ -47,6 +47,7 @@ class RegistryWriter {
   bool keys_written_ = false;
   // -- These sections are still to be written.
   bool lacks_bare_epoch_;  ///< With empty sections before and after it.
+  bool lacks_feed_parts_;
   bool lacks_group_marks_;
   bool lacks_history_;
   bool lacks_details_;
@@ -80,6 +81,7 @@ class RegistryReader {
   static bool read_backup_details(ByteReader& in, RegistryView& view);
   static bool read_history(ByteReader& in, RegistryView& view);
   static bool read_group_marks(ByteReader& in, RegistryView& view);
+  static bool read_feed_parts(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };

@@ -50,6 +50,14 @@ bool RegistryReader::read_backup_details(ByteReader& in, RegistryView& view) {
   return are_valid(*view.backups()) && has_feature(view.cluster_version(), Feature::kBackupDetails);
 }
 
+bool RegistryReader::read_feed_parts(ByteReader& in, RegistryView& view) {
+  FeedTable feeds = *view.feeds();
+  for (FeedRecord& feed : feeds) FieldDecoder{in}(feed.parts, feed.is_created_by_user);
+  if (in.failed() || std::ranges::none_of(feeds, &FeedRecord::has_sharing_fields)) return false;
+  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
+  return are_valid(*view.feeds()) && has_feature(view.cluster_version(), Feature::kSharedFeeds);
+}
+
 bool has_history_section(const RegistryView& view) {
   const auto has_checks = [](const BackupRecord& each) { return each.checks != BackupChecks(); };
   return view.epoch() != Epoch() || view.is_written_ || view.fences() != FenceTable() ||

@@ -73,7 +73,7 @@ bool RegistryReader::read_group_marks(ByteReader& in, RegistryView& view) {
     view.put_group(std::move(group));
     last = id;
   }
-  return !in.failed() && has_group_marks(view) &&
+  return !in.failed() && (has_group_marks(view) || in.remaining() > 0) &&
          has_feature(view.cluster_version(), Feature::kGroupFloors);
 }
 

@@ -52,6 +52,16 @@ bool concerns_automatic_boundaries(const RegistryCommand& command) {
   return keep && keep->action != KeepBorders::Action::kStick;
 }
 
+bool shares(const PutFeed& c) { return !c.boundaries.empty() || c.is_by_user; }
+
+bool concerns_shared_feeds(const RegistryCommand& command) {
+  if (const auto* put = std::get_if<PutFeed>(&command)) return shares(*put);
+  if (const auto* set = std::get_if<SetFeedConsumer>(&command)) return set->part.has_value();
+  if (const auto* note = std::get_if<NoteFeedRestart>(&command)) return note->part.has_value();
+  const auto* deletion = std::get_if<DeleteFeed>(&command);
+  return deletion && !deletion->by_user.empty();
+}
+
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
 struct CommandFields {
@@ -202,11 +212,24 @@ struct CommandFields {
   void operator()(SetNodeLabels& c) { io(c.node, c.uuid, c.labels); }
   void operator()(PutFeed& c) {
     io(c.name, c.start, c.end, c.user, c.now_ms);
-    unless_default(c.makes_compact);
+    if (!continues(c.makes_compact || shares(c))) return;
+    io(c.makes_compact);
+    if (!continues(shares(c))) return io.require(c.makes_compact);
+    io(c.boundaries, c.is_by_user);
+    io.require(shares(c));
   }
-  void operator()(SetFeedConsumer& c) { io(c.number, c.expected, c.wanted); }
-  void operator()(NoteFeedRestart& c) { io(c.number, c.ended, c.clears_owner); }
-  void operator()(DeleteFeed& c) { io(c.name); }
+  void operator()(SetFeedConsumer& c) {
+    io(c.number, c.expected, c.wanted);
+    unless_default(c.part);
+  }
+  void operator()(NoteFeedRestart& c) {
+    io(c.number, c.ended, c.clears_owner);
+    unless_default(c.part);
+  }
+  void operator()(DeleteFeed& c) {
+    io(c.name);
+    unless_default(c.by_user);
+  }
   void operator()(FeedPinned& c) { io(c.number); }
   void operator()(ReportBackup& c) {
     io(c.name, c.location, c.follower, c.replaces, c.restore_point_ms, c.max_age_seconds, c.now_ms);
@@ -359,6 +382,7 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (restore && restore->action == UpdateRestore::Action::kReservePorts) {
     return version_of(Feature::kRestoredPorts);
   }
+  if (concerns_shared_feeds(command)) return version_of(Feature::kSharedFeeds);
   if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
     return version_of(Feature::kCompactFeeds);
   }

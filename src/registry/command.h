@@ -521,8 +521,9 @@ struct SetNodeLabels {
 struct Requester {
   std::string user = {};  ///< Empty for a node and for the built-in admin.
   std::optional<uint64_t> token_id = {};
-  std::string fingerprint = {};          ///< Of the certificate; empty if there was none.
-  auth::Role role = auth::Role::kAdmin;  ///< What `user` must have.
+  std::string fingerprint = {};  ///< Of the certificate; empty if there was none.
+  /// What `user` must have. kReader stands for none, for commands that check the user themselves.
+  auth::Role role = auth::Role::kAdmin;
   friend bool operator==(const Requester&, const Requester&) = default;
 };
 

@@ -30,6 +30,14 @@ class RegistryFeeds : public ::testing::Test {
     return absl::BytesToHexString(std::string(encode_command(command).view()));
   }
 
+  void put_writer(const std::string& user, const std::string& prefix = "") {
+    const auth::Grant grant{auth::Role::kWriter, auth::Scope::kSharded, {}, prefix};
+    ASSERT_TRUE(apply_(PutUser{user, {grant}}).is_ok());
+  }
+  static PutFeed by(const std::string& user, const std::string& name) {
+    return {.name = name, .start = "a", .end = "b", .user = user, .is_by_user = true};
+  }
+
   testing::Applied apply_;
 };
 
@@ -183,6 +191,104 @@ TEST_F(RegistryFeeds, KindAndConsumer_HaveTheDocumentedBytes) {
   apply_(opening);
   EXPECT_EQ(absl::BytesToHexString(state().substr(bytes_without)), "0000000001" + consumer);
   EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+}
+
+TEST_F(RegistryFeeds, Parts_MustAscendWithinTheSpan_AndNeverChange) {
+  using Keys = std::vector<std::string>;
+  const auto put = [&](Keys keys) {
+    return apply_(PutFeed{.name = "f", .start = "b", .end = "y", .boundaries = std::move(keys)});
+  };
+  Keys many;
+  while (many.size() < kFeedPartsMax) many.push_back("c" + std::to_string(100 + many.size()));
+  for (const Keys& keys : {Keys{"b"}, Keys{"y"}, Keys{""}, Keys{"d", "c"}, Keys{"c", "c"}, many}) {
+    EXPECT_EQ(put(keys).code, RegistryCode::kInvalid);
+  }
+  many.pop_back();
+  EXPECT_TRUE(put(many).changed);
+  EXPECT_TRUE(put({}).is_ok());
+  EXPECT_EQ(put({"c"}).code, RegistryCode::kConflict);
+  EXPECT_EQ(feed("f").boundaries(), many);
+}
+
+TEST_F(RegistryFeeds, EachPart_HasItsConsumer_AndEndsTheRestartForItself) {
+  apply_(PutFeed{.name = "f", .boundaries = {"m"}});
+  const uint64_t number = feed("f").number;
+  EXPECT_EQ(apply_(SetFeedConsumer{number, {}, {9, 9, 9}}).code, RegistryCode::kInvalid);
+  EXPECT_EQ(apply_(SetFeedConsumer{number, {}, {9, 9, 9}, 2}).code, RegistryCode::kInvalid);
+  EXPECT_TRUE(apply_(SetFeedConsumer{number, {}, {9, 9, 9}, 1}).changed);
+  EXPECT_EQ(feed("f").consumer_of(0), FeedConsumer());
+  apply_(NoteFeedRestart{number});
+  const uint64_t restart = feed("f").open_restart;
+  EXPECT_TRUE(apply_(NoteFeedRestart{number, restart, false, 1}).changed);
+  EXPECT_EQ(feed("f").open_restart, restart);
+  EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+  EXPECT_TRUE(RegistryReader::read(state(RegistryWriter::Purpose::kBackup))->feeds()->empty());
+  EXPECT_TRUE(apply_(NoteFeedRestart{number, restart, false, 0}).changed);
+  EXPECT_EQ(feed("f").open_restart, 0u);
+}
+
+TEST_F(RegistryFeeds, User_ChangesOnlyItsOwnFeeds_WhichEndWithIt) {
+  put_writer("shop", "a");
+  put_writer("shop.eu", "a");
+  put_writer("other", "z");
+  put_writer("backup-x");
+  apply_(PutFeed{"shop.audit", "a", "b", "shop"});
+  ASSERT_TRUE(apply_(by("shop.eu", "shop.eu.index")).changed);
+  ASSERT_TRUE(apply_(by("shop", "shop.index")).changed);
+  EXPECT_TRUE(apply_(by("shop", "shop.audit")).is_ok());
+  PutFeed conversion = by("shop", "shop.audit");
+  conversion.makes_compact = true;
+  for (const RegistryCommand& command : std::vector<RegistryCommand>{
+           by("shop", "shopping"), by("shop", "shop.eu.index"), by("other", "other.index"),
+           by("nobody", "nobody.index"), by("backup-x", "backup-x.y"), conversion,
+           DeleteFeed{"shop.audit", "shop"}, DeleteFeed{"shop.eu.index", "shop"}}) {
+    EXPECT_EQ(apply_(command).code, RegistryCode::kDenied);
+  }
+  EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+  apply_(DeleteUser{"shop"});
+  EXPECT_EQ(feed("shop.index").number, 0u);
+  EXPECT_NE(feed("shop.audit").number, 0u);
+  EXPECT_TRUE(apply_(DeleteFeed{"shop.eu.index", "shop.eu"}).changed);
+}
+
+TEST_F(RegistryFeeds, Users_LeaveRoomForOperatorsAndBackups) {
+  for (size_t i = 0; i <= kUserFeedsMax / kFeedsPerUserMax; ++i) {
+    const std::string user = "u" + std::to_string(i);
+    put_writer(user);
+    for (size_t j = 0; j <= kFeedsPerUserMax; ++j) {
+      const bool fits = j < kFeedsPerUserMax && i < kUserFeedsMax / kFeedsPerUserMax;
+      EXPECT_EQ(apply_(by(user, user + "." + std::to_string(j))).code,
+                fits ? RegistryCode::kOk : RegistryCode::kExhausted);
+    }
+  }
+  EXPECT_TRUE(apply_(PutFeed{"backup-1"}).changed);
+}
+
+TEST_F(RegistryFeeds, BoundariesOfParts_CountTowardsTheBytesOfAUser) {
+  put_writer("shop");
+  PutFeed large = by("shop", "shop.large");
+  for (char c = 'a'; c <= 'z'; ++c) large.boundaries.push_back("a" + std::string(500, c));
+  EXPECT_EQ(apply_(large).code, RegistryCode::kExhausted);
+  large.is_by_user = false;
+  EXPECT_TRUE(apply_(large).changed);
+}
+
+TEST_F(RegistryFeeds, Sharing_HasTheDocumentedBytes_AndNeedsVersion7) {
+  const PutFeed divided{.name = "f", .boundaries = {"m"}};
+  const std::pair<RegistryCommand, std::string> cases[] = {
+      {divided, hex_of(PutFeed{"f"}) + "0001000000010000006d00"},
+      {DeleteFeed{"f", "u"}, hex_of(DeleteFeed{"f"}) + "0100000075"},
+      {SetFeedConsumer{.part = 0}, hex_of(SetFeedConsumer{}) + "0100000000"},
+      {NoteFeedRestart{.part = 2}, hex_of(NoteFeedRestart{}) + "0102000000"}};
+  for (const auto& [command, hex] : cases) {
+    EXPECT_EQ(hex_of(command), hex);
+    EXPECT_EQ(version_needed(command), 7u);
+    EXPECT_EQ(*decode_command(encode_command(command).view()), command);
+  }
+  apply_(divided);
+  const std::string unused(66, '0');
+  EXPECT_THAT(absl::BytesToHexString(state()),
+              ::testing::EndsWith("0200000000000000" + unused + "010000006d" + unused + "00"));
 }
 
 TEST_F(RegistryFeeds, SnapshotWithImpossibleFeeds_IsRefused) {

@@ -23,6 +23,7 @@ std::string objection_to(const Requester& requester, const RegistryView& view) {
   if (requester.token_id && std::ranges::none_of(user->tokens, is_presented)) {
     return "the token is revoked";
   }
+  if (requester.role == auth::Role::kReader) return {};
   if (!auth::missing_role(user->grants, {requester.role})) return {};
   return "the user no longer has the role " + std::string(auth::name_of(requester.role));
 }

@@ -74,7 +74,14 @@ RegistryOutcome Registry::run(const DeleteUser& c) {
   auth::UserTable users = *view_->users();
   if (!users.erase(c.name)) return no_such_user();
   edit().users_ = std::make_shared<const auth::UserTable>(std::move(users));
-  return done();
+  // Nobody would read them any more, and a later user of this name must not inherit them.
+  const auto is_own = [&c](const FeedRecord& feed) {
+    return feed.is_created_by_user && feed.user == c.name;
+  };
+  if (std::ranges::none_of(*view_->feeds(), is_own)) return done();
+  FeedTable feeds = *view_->feeds();
+  std::erase_if(feeds, is_own);
+  return store_feeds(std::move(feeds));
 }
 
 RegistryOutcome Registry::run(const AddToken& c) {

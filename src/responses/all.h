@@ -27,8 +27,8 @@ struct ResponseList {
 using AllResponses =
     ResponseList<Item<Owned>, SelectedItems<Owned>, RefreshResult<Owned>, OperationResult<Owned>,
                  TransactionResult<Owned>, KeyspaceSnapshot, ListedSnapshot, KeyspaceSnapshots,
-                 Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupGap,
-                 BackupRecord, BackupRecords, Member, Members, Store, Group, Lock, Range,
+                 FeedPart, Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup,
+                 BackupGap, BackupRecord, BackupRecords, Member, Members, Store, Group, Lock, Range,
                  ZoneHealth, HealthProblem, Health, Fence, Fences, MemberAddress, Problem, Node,
                  Nodes, StopVerdict, ZoneStopVerdict, Event, Events, TrafficSample, Traffic,
                  OperationReference, Operation, Operations, Rule, Rules, PlacedNode, Placement,

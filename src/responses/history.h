@@ -79,6 +79,21 @@ struct KeyspaceSnapshots {
   }
 };
 
+struct FeedPart {
+  static constexpr std::string_view kSchema = "FeedPart";
+  std::optional<std::string> start{};
+  std::optional<std::string> end{};
+  bool has_consumer = false;
+  std::optional<bool> awaits_copy{};
+
+  static void fields(auto& io, auto& self) {
+    io(kBytes, "start", self.start, "Omitted if the part begins with the first key");
+    io(kBytes, "end", self.end, "Omitted if the part has no end");
+    io(kFlag, "has_consumer", self.has_consumer);
+    io(kFlag, "awaits_copy", self.awaits_copy);
+  }
+};
+
 struct Feed {
   static constexpr std::string_view kSchema = "Feed";
   std::string name{};
@@ -92,6 +107,9 @@ struct Feed {
   std::optional<std::string> lost_reason{};
   std::optional<std::string> lost_detail{};
   std::optional<bool> awaits_copy{};
+  std::optional<bool> created_by_user{};
+  std::optional<std::vector<FeedPart>> parts{};
+  std::optional<uint64_t> slowest_part{};
 
   static void fields(auto& io, auto& self) {
     io(kText, "name", self.name);
@@ -112,6 +130,10 @@ struct Feed {
     io(kText, "lost_detail", self.lost_detail, "Why it was lost, and what prevents that");
     io(kFlag, "awaits_copy", self.awaits_copy,
        "Present if it was restarted after a loss, and its consumer has no new copy yet");
+    io(kFlag, "created_by_user", self.created_by_user,
+       "Present if its user has created it without the role operator. It ends with that user");
+    io(kObject, "parts", self.parts, "Present if workers share it. They are numbered from 0");
+    io(kCount, "slowest_part", self.slowest_part, "The part to which lag_seconds applies");
   }
 };
 

@@ -42,6 +42,13 @@ bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
+/// The user who makes this change of a feed without a role. The registry checks that it may.
+std::string_view feed_user_of(const Change& change) {
+  if (const auto* feed = std::get_if<DeleteFeed>(&change)) return feed->by_user;
+  const auto* feed = std::get_if<registry::PutFeed>(&change);
+  return feed && feed->is_by_user ? std::string_view(feed->user) : std::string_view();
+}
+
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Caller& caller, const Change& change) {
   // A backup agent is the first to learn that its cluster was rewound.
@@ -125,8 +132,9 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& given,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
-  const auth::Role role = role_for(caller, change);
-  if (Refusal refused = authorize(caller, role)) return done({*refused});
+  const bool is_own_feed = caller.user && feed_user_of(change) == caller.user->name;
+  const auth::Role role = is_own_feed ? auth::Role::kReader : role_for(caller, change);
+  if (Refusal refused = is_own_feed ? Refusal() : authorize(caller, role)) return done({*refused});
   if (context_.expects_restore && is_about_backups(change))
     return done({restoring_error(context_)});
   if (Refusal no = fit_backup_change(change, *context_.controller->view())) return done({*no});

@@ -13,15 +13,16 @@ from http_client import Answer
 class FeedCopy:
     """`position` describes `keys` exactly, as if both were stored in one transaction."""
 
-    def __init__(self, name: str, headers: Headers = None) -> None:
+    def __init__(self, name: str, headers: Headers = None, part: int | None = None) -> None:
         self.path = f"/v1/feeds/{name}"
         self.headers = headers
+        self.part = part
         self.keys: dict[str, str] = {}
         self.position: str | None = None
         self.session: str | None = None
 
     def body(self, **more: Any) -> Json:
-        fields = {"position": self.position, "session": self.session, **more}
+        fields = {"position": self.position, "session": self.session, "part": self.part, **more}
         return {name: value for name, value in fields.items() if value is not None}
 
     def status(self, node: Node) -> Json:
@@ -40,7 +41,7 @@ class FeedCopy:
 
     def stream(self, node: Node, **more: Any) -> Events:
         """It is refused only for a lasting reason."""
-        request = (f"{self.path}/read", self.body(checkpoint=CHECKPOINT, **more))
+        request = (f"{self.path}/read", self.body(**{"checkpoint": CHECKPOINT, **more}))
 
         def opened() -> Events | None:
             events = Events(node, headers=self.headers, request=request)

@@ -92,7 +92,7 @@ def roles_for(method, path):
     if path in ("/", "/livez", "/readyz") or path.startswith("/console"):
         return None
     if (method, path) in [("PUT", FEED), ("DELETE", FEED)]:
-        return ["operator", "admin"]  # For the feeds of backups, see test_backup_records.py.
+        return ["operator", "admin"]  # See also test_backup_records.py, test_shared_feeds.py.
     if re.search(r"/(backup|renew|cut|epoch)$", path) or ("/backups/" in path and method != "GET"):
         return ["backup", "admin"]
     if (method, path) == ("GET", "/v1/snapshots"):
@@ -134,8 +134,9 @@ def test_every_route_needs_its_role(secure):
             body = None if method in ("GET", "DELETE") else b"{"
             allowed = roles_for(method, path)
             for sender, headers in [("none", {}), ("wrong", WRONG), *senders.items()]:
-                # For this role, the name of a feed is checked after the body has been parsed.
-                sent = b"{}" if (sender, method, path) == ("backup", "PUT", FEED) else body
+                # The name of a feed is checked after the body has been parsed.
+                is_refused_late = (method, path) == ("PUT", FEED) and sender not in (allowed or [])
+                sent = b"{}" if is_refused_late else body
                 answer = http_client.exchange(connection, method, target, sent, headers)
                 case = (method, path, sender, answer)
                 if allowed is None or sender in allowed:

@@ -24,9 +24,14 @@ using registry::kUnnamedConsumer;
 /// An acknowledgement or another process may change the record between reading and writing it.
 constexpr int kOpeningAttemptsMax = 3;
 
-service::Error feed_in_use_error(const std::string& name) {
+std::string subject_of(const FoundFeed& feed) {
+  return (feed.part ? "part " + std::to_string(*feed.part) + " of feed " : "feed ") +
+         feed.record.name;
+}
+
+service::Error feed_in_use_error(const FoundFeed& feed) {
   return {StatusCode::kConflict,
-          "feed " + name +
+          subject_of(feed) +
               " belongs to another consumer, which would lose the changes that you acknowledge: "
               "continue from that consumer's position, create a feed of your own, or take this one "
               "over with \"take_over\"",
@@ -34,9 +39,9 @@ service::Error feed_in_use_error(const std::string& name) {
           kFeedInUse};
 }
 
-service::Error taken_over_error(const std::string& name) {
+service::Error taken_over_error(const FoundFeed& feed) {
   return {StatusCode::kConflict,
-          "another process has opened feed " + name +
+          "another process has opened " + subject_of(feed) +
               " since this one did: stop this consumer, or give it a feed of its own",
           {},
           kFeedTakenOver};
@@ -48,49 +53,71 @@ service::Error lost_feed_error(const FoundFeed& feed) {
                               : "does not have the changes after this position, because it was "
                                 "lost, or a later position was acknowledged";
   return {StatusCode::kNotFound,
-          "feed " + feed.record.name + " " + why +
-              ": discard the copy, and start again without a position",
+          subject_of(feed) + " " + why + ": discard the copy, and start again without a position",
           {},
           kCompacted};
 }
 
-service::Refusal check_position(const registry::FeedRecord& feed, const WatchPosition& position) {
-  if (!position.empty() && position.begin()->first == feed.start &&
-      span_of(feed).ends_after(position.rbegin()->first)) {
+/// Only a caller that neither has a session nor acknowledges may name the whole of a shared feed.
+void select_part(Routed<FoundFeed>& found, FeedPart part, bool is_consumer) {
+  if (!found.is_ok()) return;
+  FoundFeed& feed = std::get<FoundFeed>(found.result);
+  if (feed.record.has_consumer_for(part) || (!part && !is_consumer)) {
+    feed.part = part;
+  } else {
+    found.result = feed.is_current ? wrong_part_error(feed.record.name, feed.record.parts.size())
+                                   : outdated_feeds_error();
+  }
+}
+
+/// Pinning the keys again is like creating the feed, so it needs the same grant.
+service::Refusal check_creator(const Caller& caller, const registry::FeedRecord& feed) {
+  if (!feed.is_created_by_user) return std::nullopt;
+  return service::authorize(caller, kFirstRangeGroup,
+                            auth::Interval{auth::Role::kWriter, feed.start, feed.end});
+}
+
+service::Refusal check_position(const FoundFeed& feed, const WatchPosition& position) {
+  if (!position.empty() && position.begin()->first == feed.keys().start &&
+      feed.keys().ends_after(position.rbegin()->first)) {
     return std::nullopt;
   }
   return service::Error{StatusCode::kInvalidArgument,
-                        "the position belongs to other keys than those of feed " + feed.name +
-                            ": watch exactly the keys of the feed"};
+                        "the position belongs to other keys than those of " + subject_of(feed) +
+                            (feed.part ? ": store one position for each part"
+                                       : ": watch exactly the keys of the feed")};
 }
 
 /// The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh. So
 /// only a current registry that still has the same feed may confirm one.
-void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+void confirm_loss(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                   uint64_t session, Callback<void(service::Error)> done) {
-  look_up_feed(ranges, caller, feed.name, auth::Role::kAdmin,
-               [before = feed_span_of(feed), session,
+  look_up_feed(ranges, caller, feed.record.name, auth::Role::kAdmin,
+               [before = feed_span_of(feed.record), part = feed.part, session,
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
                  if (!found.is_ok()) return done(found.error());
-                 const FoundFeed& now = found.value();
+                 FoundFeed now = found.value();
                  if (!now.is_current || now.record.number != before.number ||
                      now.record.is_compact != before.is_compact) {
                    return done(outdated_feeds_error());
                  }
-                 const bool is_replaced = session != 0 && session != now.record.consumer.session;
-                 done(is_replaced ? taken_over_error(now.record.name) : lost_feed_error(now));
+                 now.part = part;
+                 const bool is_replaced = session != 0 && session != now.consumer().session;
+                 done(is_replaced ? taken_over_error(now) : lost_feed_error(now));
                });
 }
 
-void set_consumer(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+void set_consumer(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                   const FeedConsumer& wanted, Callback<void(ChangeReply)> done) {
-  change_feed_record(ranges, caller, registry::SetFeedConsumer{feed.number, feed.consumer, wanted},
-                     std::move(done));
+  change_feed_record(
+      ranges, caller,
+      registry::SetFeedConsumer{feed.record.number, feed.consumer(), wanted, feed.part},
+      std::move(done));
 }
 
 /// A consumer that needs a new copy comes without a position, so nothing tells it from a stranger.
 bool needs_new_copy(const FoundFeed& feed) {
-  return feed.health.is_lost || feed.record.open_restart != 0;
+  return feed.health.is_lost || feed.record.awaits_copy(feed.part);
 }
 
 /// The ranges are pinned whatever the reports say, because those may not show a loss yet.
@@ -118,11 +145,13 @@ void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                });
 }
 
-/// Like look_up_feed(), but it reports a loss only if the ranges confirm it.
-void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string name,
-                         Router::Done<FoundFeed> done) {
+/// Like look_up_feed(), but it reports a loss only if the ranges of the part confirm it.
+void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string name, FeedPart part,
+                         bool is_consumer, Router::Done<FoundFeed> done) {
   look_up_feed(ranges, caller, std::move(name), auth::Role::kAdmin,
-               [&ranges, caller, done = std::move(done)](Routed<FoundFeed> found) mutable {
+               [&ranges, caller, part, is_consumer,
+                done = std::move(done)](Routed<FoundFeed> found) mutable {
+                 select_part(found, part, is_consumer);
                  if (!found.is_ok() || !found.value().health.is_lost) return done(std::move(found));
                  check_pins(ranges, caller, found.value(), std::move(done));
                });
@@ -131,26 +160,27 @@ void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string 
 /// A first copy would show keys that are closed as lost as absent, and a consumer would then delete
 /// what may be their last copy. A backup records the loss instead.
 void check_first_copy(RangeCaller& ranges, const Caller& caller, const std::string& name,
-                      Callback<void(service::Refusal)> done) {
+                      FeedPart part, Callback<void(service::Refusal)> done) {
   if (!has_feature(ranges.peers.cluster_version(), Feature::kAcceptedLosses)) {
     return done(std::nullopt);
   }
-  ranges.service.administration().list_fences([&ranges, caller, name, done = std::move(done)](
+  ranges.service.administration().list_fences([&ranges, caller, name, part, done = std::move(done)](
                                                   service::Reply<service::FenceList> list) mutable {
     if (!list.is_ok()) return done(list.error());
     if (list.value().table.loss_count() == 0) return done(std::nullopt);
     look_up_feed(
         ranges, caller, name, auth::Role::kAdmin,
-        [caller, table = list.value().table,
+        [caller, part, table = list.value().table,
          done = std::move(done)](Routed<FoundFeed> found) mutable {
+          select_part(found, part, /*is_consumer=*/false);
           if (!found.is_ok()) return done(found.error());
           if (found.value().health.is_for_backup &&
               service::acts_as_backup(caller, /*claims_it=*/true)) {
             return done(std::nullopt);
           }
-          const registry::FeedRecord& feed = found.value().record;
+          const Span keys = found.value().keys();
           for (const registry::FenceRecord& fence : table.fences) {
-            if (!fence.is_loss() || !fence.overlaps(feed.start, feed.end)) continue;
+            if (!fence.is_loss() || !fence.overlaps(keys.start, keys.end)) continue;
             return done(service::Error{StatusCode::kUnavailable, fence.note, {}, service::kFenced});
           }
           done(std::nullopt);
@@ -170,7 +200,7 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
 
   void look_up() {
     ++attempts_;
-    look_up_for_reading(ranges_, caller_, name_,
+    look_up_for_reading(ranges_, caller_, name_, opening_.part, /*is_consumer=*/true,
                         [self = shared_from_this()](const Routed<FoundFeed>& found) {
                           if (!found.is_ok()) return self->done_({{found.error()}});
                           self->feed_ = found.value();
@@ -181,7 +211,10 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
  private:
   void decide() {
     if (!feed_.is_current) return done_({{outdated_feeds_error()}});
-    const FeedConsumer& known = feed_.record.consumer;
+    if (!opening_.has_position) {
+      if (auto refused = check_creator(caller_, feed_.record)) return done_({{*refused}});
+    }
+    const FeedConsumer& known = feed_.consumer();
     if (opening_.instance != 0 && opening_.instance == known.instance && !feed_.health.is_lost) {
       return finish({known.session, known.reader});
     }
@@ -189,7 +222,7 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
     if (opening_.has_position) {
       // The position of a consumer that has never opened the feed has no number.
       const bool is_own = owner <= kUnnamedConsumer || owner == opening_.consumer;
-      if (!is_own && !opening_.takes_over) return done_({{feed_in_use_error(name_)}});
+      if (!is_own && !opening_.takes_over) return done_({{feed_in_use_error(feed_)}});
       if (feed_.health.is_lost) return done_({{lost_feed_error(feed_)}});
       return begin_session(is_own ? opening_.consumer : 0, owner);
     }
@@ -200,17 +233,17 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
                  if (!checked.is_ok()) return self->done_({{checked.error()}});
                  self->feed_ = checked.value();
                  if (self->feed_.health.is_lost) return self->begin_session(0, 0);
-                 self->done_({{feed_in_use_error(self->name_)}});
+                 self->done_({{feed_in_use_error(self->feed_)}});
                });
   }
 
   /// Sessions continue from the feed's number, so those of an earlier feed of this name are lower.
   void begin_session(uint64_t consumer, uint64_t owner) {
-    const uint64_t session = std::max(feed_.record.consumer.session, feed_.record.number) + 1;
+    const uint64_t session = std::max(feed_.consumer().session, feed_.record.number) + 1;
     if (consumer <= kUnnamedConsumer) consumer = session;
     const FeedConsumer wanted{session, consumer, opening_.takes_over ? consumer : owner,
                               opening_.instance};
-    set_consumer(ranges_, caller_, feed_.record, wanted,
+    set_consumer(ranges_, caller_, feed_, wanted,
                  [self = shared_from_this(), session, consumer](const ChangeReply& reply) {
                    if (reply.is_ok()) return self->finish({session, consumer});
                    const bool may_retry = reply.error().code == StatusCode::kUnavailable &&
@@ -221,6 +254,7 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
 
   /// The restart comes last. Otherwise a retry would find a feed that is intact, and has an owner.
   void finish(FeedSession session) {
+    session.part = feed_.part;
     if (opening_.has_position) return done_({{session}});
     pin_again(
         ranges_, service::authorized(caller_), feed_, /*clears_owner=*/false,
@@ -239,7 +273,7 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
 };
 
 service::Refusal check_session(const FoundFeed& feed, FeedSession session) {
-  const FeedConsumer& known = feed.record.consumer;
+  const FeedConsumer& known = feed.consumer();
   if (session.number != 0 ? session.number == known.session
                           : known.owner <= kUnnamedConsumer || known.owner == session.consumer) {
     return std::nullopt;
@@ -247,9 +281,9 @@ service::Refusal check_session(const FoundFeed& feed, FeedSession session) {
   // Sessions only rise, so even an outdated registry proves that a lower one has ended.
   if (session.number != 0 && (feed.is_current || session.number < known.session)) {
     MR_COVERAGE("feed: a former consumer is refused");
-    return taken_over_error(feed.record.name);
+    return taken_over_error(feed);
   }
-  return feed.is_current ? feed_in_use_error(feed.record.name) : outdated_feeds_error();
+  return feed.is_current ? feed_in_use_error(feed) : outdated_feeds_error();
 }
 
 /// Reads the registry only if the copy on this node does not agree.
@@ -258,9 +292,12 @@ void look_up_for_session(RangeCaller& ranges, const Caller& caller, const std::s
   look_up_own_feed(
       ranges, caller, name,
       [&ranges, caller, name, session, done = std::move(done)](Routed<FoundFeed> known) mutable {
-        if (!known.is_ok() || !check_session(known.value(), session)) return done(std::move(known));
+        if (!known.is_ok()) return done(std::move(known));
+        select_part(known, session.part, /*is_consumer=*/true);
+        if (known.is_ok() && !check_session(known.value(), session)) return done(std::move(known));
         look_up_feed(ranges, caller, name, auth::Role::kAdmin,
                      [session, done = std::move(done)](Routed<FoundFeed> found) mutable {
+                       select_part(found, session.part, /*is_consumer=*/true);
                        const service::Refusal refused =
                            found.is_ok() ? check_session(found.value(), session) : std::nullopt;
                        refused ? done({{*refused}}) : done(std::move(found));
@@ -269,12 +306,12 @@ void look_up_for_session(RangeCaller& ranges, const Caller& caller, const std::s
 }
 
 /// Records the first acknowledgement of a consumer.
-void claim_feed(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+void claim_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                 FeedSession session, Callback<void(service::Refusal)> done) {
-  FeedConsumer wanted = feed.consumer;
+  FeedConsumer wanted = feed.consumer();
   const bool is_named = session.number != 0 && session.consumer == wanted.reader;
   if (wanted.owner <= kUnnamedConsumer) wanted.owner = is_named ? wanted.reader : kUnnamedConsumer;
-  if (wanted == feed.consumer) return done(std::nullopt);
+  if (wanted == feed.consumer()) return done(std::nullopt);
   if (!is_named) {
     // Such a consumer is not fenced anyway, and must keep working while the registry is
     // unavailable.
@@ -299,57 +336,60 @@ void Feeds::open(const Caller& caller, std::string name, FeedOpening opening,
   };
   if (opening.has_position) return begin(std::nullopt);
   // A consumer may discard its keys as soon as it has the session.
-  check_first_copy(ranges_, caller, name, std::move(begin));
+  check_first_copy(ranges_, caller, name, opening.part, std::move(begin));
 }
 
 void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Task wake,
                  Router::Done<FeedStream> done) {
   const auto lacks_keys = [](const auto& part) { return is_uncopied(part.second); };
   const bool is_first_copy = reading.from.empty() || std::ranges::any_of(reading.from, lacks_keys);
+  const FeedPart part = reading.part;
+  const bool is_consumer = reading.session != 0;
   auto watch = [&ranges = ranges_, &watches = watches_, caller, reading = std::move(reading),
                 wake = std::move(wake),
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
     const FoundFeed& feed = found.value();
     const registry::FeedRecord& record = feed.record;
-    if (reading.from.empty()) reading.from = {{record.start, kv::Revision(kUncopied)}};
-    service::Refusal refused = check_position(record, reading.from);
+    const FeedSpan keys = feed.pins();
+    if (reading.from.empty()) reading.from = {{keys.start, kv::Revision(kUncopied)}};
+    service::Refusal refused = check_position(feed, reading.from);
     if (!refused && reading.session != 0) refused = check_session(feed, {reading.session});
     if (!refused && feed.is_current && feed.health.is_lost) refused = lost_feed_error(feed);
     if (refused) return done({{*refused}});
-    WatchSpec spec{record.start,
-                   record.end,
+    WatchSpec spec{keys.start,
+                   keys.end,
                    std::move(reading.from),
                    reading.ranges_max,
                    GroupId(),
-                   std::max(reading.checkpoint_ns, kCheckpointNsMin),
-                   WatchedFeed{record.number, record.is_compact, reading.session},
+                   reading.checkpoint_ns == 0 ? kNoCheckpoints : reading.checkpoint_ns,
+                   WatchedFeed{record.number, record.is_compact, reading.session, feed.part},
                    reading.reports_idle,
                    service::acts_as_backup(caller, record.name.starts_with("backup-"))};
-    auto opened = [&ranges, caller, record, session = reading.session,
+    auto opened = [&ranges, caller, feed, session = reading.session,
                    done = std::move(done)](Routed<std::unique_ptr<ChangeStream>> reply) mutable {
       if (reply.is_ok()) {
         return done({{FeedStream{std::get<0>(std::move(reply.result)),
-                                 session != 0 ? record.consumer.reader : 0}}});
+                                 session != 0 ? feed.consumer().reader : 0}}});
       }
       if (reply.error().reason != kCompacted)
         return done({{reply.error()}, std::move(reply.range)});
       confirm_loss(
-          ranges, caller, record, session,
+          ranges, caller, feed, session,
           [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
     };
     watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
   };
-  auto check = [&ranges = ranges_, caller, name, is_first_copy,
+  auto check = [&ranges = ranges_, caller, name, part, is_first_copy,
                 watch = std::move(watch)](Routed<FoundFeed> found) mutable {
     if (!is_first_copy || !found.is_ok() || found.value().health.is_lost) return watch(found);
-    check_first_copy(ranges, caller, name,
+    check_first_copy(ranges, caller, name, part,
                      [found, watch = std::move(watch)](service::Refusal refused) mutable {
                        if (refused) found.result = *refused;
                        watch(found);
                      });
   };
-  look_up_for_reading(ranges_, caller, std::move(name), std::move(check));
+  look_up_for_reading(ranges_, caller, std::move(name), part, is_consumer, std::move(check));
 }
 
 void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
@@ -358,7 +398,7 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
                 position = std::move(position),
                 done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
-    const registry::FeedRecord& feed = found.value().record;
+    const FoundFeed& feed = found.value();
     if (service::Refusal refused = check_position(feed, position)) return done({{*refused}});
     auto advance = [&ranges, allowed, feed, session, position = std::move(position),
                     done = std::move(done)](service::Refusal refused) mutable {
@@ -379,7 +419,7 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
             ranges, allowed, feed, session.number,
             [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
       };
-      advance_feed(ranges, allowed, feed_span_of(feed), std::move(position), std::move(advanced));
+      advance_feed(ranges, allowed, feed.pins(), std::move(position), std::move(advanced));
     };
     claim_feed(ranges, allowed, feed, session, std::move(advance));
   };
@@ -387,11 +427,16 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
 }
 
 void Feeds::restart(const Caller& caller, std::string name, Router::Done<service::Done> done) {
-  auto pin = [&ranges = ranges_, allowed = service::authorized(caller),
+  auto pin = [&ranges = ranges_, caller, allowed = service::authorized(caller),
               done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
     const FoundFeed& feed = found.value();
     if (!feed.is_current) return done({{outdated_feeds_error()}});
+    if (auto refused = check_creator(caller, feed.record)) return done({{*refused}});
+    // Parts that have lost nothing keep their owners, and the others accept a new consumer anyway.
+    if (!feed.record.parts.empty()) {
+      return pin_again(ranges, allowed, feed, /*clears_owner=*/false, std::move(done));
+    }
     FeedConsumer wanted = feed.record.consumer;
     if (!needs_new_copy(feed) || std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
       // The caller may have learned of a loss that the reports do not show yet.
@@ -399,7 +444,7 @@ void Feeds::restart(const Caller& caller, std::string name, Router::Done<service
     }
     // The caller may be the owner, and its acknowledgements will not name it.
     set_consumer(
-        ranges, allowed, feed.record, wanted,
+        ranges, allowed, feed, wanted,
         [&ranges, allowed, feed, done = std::move(done)](const ChangeReply& reply) mutable {
           reply.is_ok() ? pin_again(ranges, allowed, feed, /*clears_owner=*/true, std::move(done))
                         : done({{reply.error()}});

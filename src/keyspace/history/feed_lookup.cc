@@ -13,6 +13,14 @@ service::Error outdated_feeds_error() {
           "this name; try again, or try another node"};
 }
 
+service::Error wrong_part_error(const std::string& name, size_t parts) {
+  return {StatusCode::kInvalidArgument,
+          parts == 0
+              ? "feed " + name + " has no parts: leave out \"part\""
+              : "feed " + name + " is shared in " + std::to_string(parts) +
+                    " parts: name one with \"part\", from 0 to " + std::to_string(parts - 1)};
+}
+
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,
                                     auth::Role role) {
   if (caller.user && caller.user->name == feed.user) return std::nullopt;

@@ -16,7 +16,15 @@ using ChangeReply = service::Reply<service::ChangeAnswer>;
 struct FoundFeed {
   registry::FeedRecord record;
   service::FeedHealth health;
-  bool is_current = false;  ///< Otherwise the name may have been given to a new feed since.
+  bool is_current = false;       ///< Otherwise the name may have been given to a new feed since.
+  registry::FeedPart part = {};  ///< The one that the call concerns. It exists.
+
+  const registry::FeedConsumer& consumer() const { return record.consumer_of(part); }
+  Span keys() const { return record.keys_of(part); }
+  FeedSpan pins() const {
+    return {record.number, std::string(keys().start), std::string(keys().end), record.is_compact,
+            part.has_value()};
+  }
 };
 
 inline FeedSpan feed_span_of(const registry::FeedRecord& feed) {
@@ -24,6 +32,8 @@ inline FeedSpan feed_span_of(const registry::FeedRecord& feed) {
 }
 
 service::Error outdated_feeds_error();
+/// For a call that names a part which the feed lacks, or none although the feed has `parts`.
+service::Error wrong_part_error(const std::string& name, size_t parts);
 
 /// The feed's own user needs no role.
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,

@@ -83,17 +83,31 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
           std::ranges::min(parts, {}, &kv::Pin::revision).revision >= range->pinned_at;
       // A new leader may not have applied the pin yet, so only the log may say that it is missing.
       if (range->pinned_at && !range->may_release) continue;
-      const auto action = parts.size() > 1 ? kv::PinCommand::Action::kAdvanceKeys
-                                           : kv::PinCommand::Action::kAdvance;
-      for (const kv::Pin& part : parts) {
-        if (!range->pinned_at || part.revision > range->pinned_at)
-          commands.push_back({action, part});
-      }
+      add_commands(*range, parts, commands);
     }
     send_pin_commands(ranges_, caller_, std::move(commands),
                       [self = shared_from_this(), has_gap](Routed<kv::ResultCode> reply) {
                         self->finish(std::move(reply), has_gap);
                       });
+  }
+
+  void add_commands(const service::RangeReport& range, const std::vector<kv::Pin>& parts,
+                    std::vector<kv::PinCommand>& commands) const {
+    using Action = kv::PinCommand::Action;
+    const auto moves = [&range](const kv::Pin& to) {
+      return !range.pinned_at || to.revision > range.pinned_at;
+    };
+    if (feed_.is_part) {
+      // Only this action is sure to separate these keys from those of the other consumers.
+      kv::Pin share = pin_of({feed_.number, range.start, range.end});
+      share.revision = std::ranges::min(parts, {}, &kv::Pin::revision).revision;
+      if (moves(share)) commands.push_back({Action::kAdvanceShare, std::move(share)});
+      if (parts.size() == 1) return;
+    }
+    for (const kv::Pin& part : parts) {
+      if (!moves(part)) continue;
+      commands.push_back({parts.size() > 1 ? Action::kAdvanceKeys : Action::kAdvance, part});
+    }
   }
 
   /// In the middle of a backlog, the keys of one range have different revisions. The last parts
@@ -117,6 +131,14 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
 
   void finish(Routed<kv::ResultCode> reply, bool has_gap) {
     if (!reply.is_ok()) return done_({{reply.error()}, std::move(reply.range)});
+    if (reply.value() == kv::ResultCode::kTooLarge) {
+      return done_({{service::Error{StatusCode::kOverloaded,
+                                    "range " + to_string(reply.range.id) +
+                                        " has no room for the position of this part: try again, or "
+                                        "delete snapshots or feeds of its keys",
+                                    {},
+                                    service::kTooManyPins}}});
+    }
     if (reply.value() != kv::ResultCode::kApplied) return done_({{feed_is_lost()}});
     if (!has_gap) return done_({{advance_}});
     done_(

@@ -15,6 +15,7 @@ struct FeedSpan {
   std::string start;
   std::string end;  ///< Empty: the end of the keyspace.
   bool is_compact = false;
+  bool is_part = false;  ///< Other keys of the feed have other consumers.
 };
 
 /// Pins the keys that are not pinned. Existing parts keep their revisions, even if they

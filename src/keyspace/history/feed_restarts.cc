@@ -20,7 +20,7 @@ void record_restart(RangeCaller& ranges, const Caller& caller,
 
 void check_pins(RangeCaller& ranges, const Caller& caller, FoundFeed feed,
                 Router::Done<FoundFeed> done) {
-  const FeedSpan span = feed_span_of(feed.record);
+  const FeedSpan span = feed.pins();
   advance_feed(
       ranges, service::authorized(caller), span, {{span.start, {}}},
       [feed = std::move(feed), done = std::move(done)](const Routed<FeedAdvance>& pins) mutable {
@@ -38,7 +38,7 @@ void note_restart(RangeCaller& ranges, const Caller& caller, const FoundFeed& fe
     return done(std::nullopt);
   }
   const registry::NoteFeedRestart command{feed.record.number, 0, clears_owner};
-  check_pins(ranges, caller, feed,
+  check_pins(ranges, caller, {feed.record, feed.health, feed.is_current},
              [&ranges, caller, command, is_reported = feed.health.is_lost,
               done = std::move(done)](const Routed<FoundFeed>& checked) mutable {
                // The pinning waits longer for an election than the check does, so it still runs.
@@ -48,10 +48,11 @@ void note_restart(RangeCaller& ranges, const Caller& caller, const FoundFeed& fe
              });
 }
 
-void note_complete_copy(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+void note_complete_copy(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                         Callback<void(service::Refusal)> done) {
-  if (feed.open_restart == 0) return done(std::nullopt);
-  record_restart(ranges, caller, {feed.number, feed.open_restart}, std::move(done));
+  if (!feed.record.awaits_copy(feed.part)) return done(std::nullopt);
+  record_restart(ranges, caller, {feed.record.number, feed.record.open_restart, false, feed.part},
+                 std::move(done));
 }
 
 }  // namespace multiraft::keyspace

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_pins.h"
 #include "keyspace/history/feed_restarts.h"
@@ -18,12 +19,22 @@ namespace {
 FeedDefinition definition_of(const registry::FeedRecord& feed) {
   FeedDefinition definition{feed.name, feed.start, feed.end, feed.user};
   definition.compact = feed.is_compact;
+  definition.parts = feed.boundaries();
   return definition;
 }
 
 FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedHealth& health) {
-  return {definition_of(feed),      health.is_lost, health.history_bytes,  health.lag_seconds,
-          feed.consumer.owner != 0, health.loss,    feed.open_restart != 0};
+  FeedStatus status{definition_of(feed),    health.is_lost,           health.history_bytes,
+                    health.lag_seconds,     feed.consumer.owner != 0, health.loss,
+                    feed.open_restart != 0, feed.is_created_by_user};
+  for (const registry::FeedPartRecord& part : feed.parts) {
+    status.parts.push_back({part.consumer.owner != 0, part.awaits_copy});
+    status.has_consumer |= part.consumer.owner != 0;
+  }
+  if (health.slowest_part && *health.slowest_part < feed.parts.size()) {
+    status.slowest_part = health.slowest_part;
+  }
+  return status;
 }
 
 service::Error compact_feed_conflict(const std::string& name) {
@@ -39,6 +50,38 @@ service::Refusal check_feed_operator(const Caller& caller, std::string_view name
     refused->detail = "the name of the feed does not begin with \"backup-\", so " + refused->detail;
   }
   return refused;
+}
+
+/// For a caller that check_feed_operator() has refused. Returns nullopt if the name is its own.
+service::Refusal check_own_name(RangeCaller& ranges, const Caller& caller, std::string_view name,
+                                service::Error refused) {
+  if (!caller.user) return refused;
+  const std::string& user = caller.user->name;
+  if (!has_feature(ranges.peers.cluster_version(), Feature::kSharedFeeds)) {
+    if (registry::is_feed_name_of(user, name)) {
+      refused.detail = "until all nodes are upgraded to cluster version " +
+                       std::to_string(version_of(Feature::kSharedFeeds)) + ", " + refused.detail;
+    }
+    return refused;
+  }
+  if (registry::is_feed_name_of(user, name)) return std::nullopt;
+  if (registry::is_feed_name(user + '.') && registry::is_feed_name_of(user, user + '.')) {
+    refused.detail = "a writer may create and delete feeds whose names begin with \"" + user +
+                     ".\". Otherwise " + refused.detail;
+  }
+  return refused;
+}
+
+/// A feed slows down the writers of its keys, so only one of them may create it.
+service::Refusal check_own_feed(const Caller& caller, const FeedDefinition& feed) {
+  if (!feed.user.empty() && feed.user != caller.user->name) {
+    return service::Error{StatusCode::kInvalidArgument,
+                          "a feed for another user needs the role operator: leave out \"user\"",
+                          {},
+                          service::kForbidden};
+  }
+  return service::authorize(caller, kFirstRangeGroup,
+                            auth::Interval{auth::Role::kWriter, feed.start, feed.end});
 }
 
 service::Error unfinished_feed_error(service::Error cause) {
@@ -87,6 +130,16 @@ void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& fee
 
 }  // namespace
 
+service::Reply<FeedKeys> keys_of(const FeedDefinition& feed, FeedPart part) {
+  if (!part) return {FeedKeys{feed.start, feed.end}};
+  const size_t boundaries = feed.parts.size();
+  if (boundaries == 0 || *part > boundaries) {
+    return {wrong_part_error(feed.name, boundaries == 0 ? 0 : boundaries + 1)};
+  }
+  return {FeedKeys{*part == 0 ? feed.start : feed.parts[*part - 1],
+                   *part == boundaries ? feed.end : feed.parts[*part]}};
+}
+
 std::string_view explain_loss(nodes::FeedLoss loss) {
   switch (loss) {
     case nodes::FeedLoss::kHistoryLimit:
@@ -107,16 +160,28 @@ std::string_view explain_loss(nodes::FeedLoss loss) {
 
 // The record comes before the pins, because leaders drop the pins of a number without a record.
 void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done<FeedStatus> done) {
-  if (service::Refusal refused = check_feed_operator(caller, definition.name)) {
-    return done({{*refused}});
+  service::Refusal refused = check_feed_operator(caller, definition.name);
+  const bool is_by_user = refused.has_value();
+  if (is_by_user) {
+    refused = check_own_name(ranges_, caller, definition.name, *refused);
+    if (!refused) refused = check_own_feed(caller, definition);
+    if (refused) return done({{*refused}});
+    definition.user = caller.user->name;
   }
   registry::FeedRecord wanted{std::move(definition.name), 0, std::move(definition.start),
                               std::move(definition.end), std::move(definition.user)};
+  wanted.divide_at(definition.parts);
   if (std::string fault = registry::fault_of(wanted); !fault.empty()) {
     return done({{service::Error{StatusCode::kInvalidArgument, std::move(fault)}}});
   }
-  const registry::PutFeed command{
-      wanted.name, wanted.start, wanted.end, wanted.user, 0, definition.compact.value_or(false)};
+  const registry::PutFeed command{wanted.name,
+                                  wanted.start,
+                                  wanted.end,
+                                  wanted.user,
+                                  0,
+                                  definition.compact.value_or(false),
+                                  std::move(definition.parts),
+                                  is_by_user};
   const bool refuses_compact = definition.compact == false;
   const auto known = ranges_.service.administration().known_feeds();
   if (const auto* feed = registry::find_feed(*known, command.name);
@@ -131,6 +196,7 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
       if (!feed.is_ok()) return done({{unfinished_feed_error(feed.error())}});
       const registry::FeedRecord& record = feed.value().record;
       if (record.start != command.start || record.end != command.end ||
+          (!command.boundaries.empty() && record.boundaries() != command.boundaries) ||
           (command.makes_compact && !record.is_compact)) {
         return done({{unfinished_feed_error({StatusCode::kNotFound, {}, {}, kNoSuchFeed})}});
       }
@@ -145,13 +211,16 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
 // The leaders drop the pins when they find the record gone (upkeep/pins). So a deletion does not
 // wait for any range, and cannot be left half done.
 void Feeds::remove(const Caller& caller, std::string name, Router::Done<service::Done> done) {
+  std::string by_user;
   if (service::Refusal refused = check_feed_operator(caller, name)) {
-    return done({{*refused}});
+    refused = check_own_name(ranges_, caller, name, *refused);
+    if (refused) return done({{*refused}});
+    by_user = caller.user->name;
   }
   name.resize(std::min(name.size(), registry::kFeedNameBytesMax + 1));
   service::Administration& administration = ranges_.service.administration();
   administration.change(
-      caller, registry::DeleteFeed{std::move(name)}, {},
+      caller, registry::DeleteFeed{std::move(name), std::move(by_user)}, {},
       [&administration, done = std::move(done)](const ChangeReply& reply) mutable {
         if (!reply.is_ok()) return done({{reply.error()}});
         // The next acknowledgement through this node must not find the feed any more.

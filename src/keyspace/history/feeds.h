@@ -4,6 +4,9 @@
 //
 // Each Router has one Feeds, with the router's rules for threads, callbacks and callers. The
 // role `backup` allows every call for the feeds whose names begin with "backup-".
+//
+// Workers can share a feed by its parts, which are fixed spans. Each part has its own consumer,
+// session and position, and its calls concern only its keys.
 
 #include <cstdint>
 #include <memory>
@@ -26,6 +29,9 @@ inline constexpr std::string_view kFeedInUse = "feed_in_use";
 /// kConflict: another process has opened the feed since this session began.
 inline constexpr std::string_view kFeedTakenOver = "feed_taken_over";
 
+/// Names one part of a feed, counting from 0. nullopt: the whole feed.
+using FeedPart = std::optional<uint32_t>;
+
 struct FeedDefinition {
   std::string name;
   std::string start;
@@ -34,7 +40,21 @@ struct FeedDefinition {
   /// In a request, nullopt keeps the kind of an existing feed. In a result, it says that the
   /// cluster version is too low for compact feeds, open() and read().
   std::optional<bool> compact = {};
+  /// The boundaries between its parts. In a request, none keeps the parts of an existing feed.
+  std::vector<std::string> parts = {};
   friend bool operator==(const FeedDefinition&, const FeedDefinition&) = default;
+};
+
+struct FeedKeys {
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+};
+/// The span of a part, which is also that of its positions. kInvalidArgument: it does not exist.
+service::Reply<FeedKeys> keys_of(const FeedDefinition& feed, FeedPart part);
+
+struct FeedPartStatus {
+  bool has_consumer = false;
+  bool awaits_copy = false;
 };
 
 struct FeedStatus {
@@ -45,6 +65,9 @@ struct FeedStatus {
   bool has_consumer = false;
   nodes::FeedLoss loss = nodes::FeedLoss::kUnknown;
   bool awaits_copy = false;  ///< See registry::FeedRecord::open_restart.
+  bool is_created_by_user = false;
+  std::vector<FeedPartStatus> parts = {};  ///< One more than there are boundaries, or none.
+  FeedPart slowest_part = {};              ///< The one to which `lag_seconds` applies.
 };
 
 /// Why a feed was lost, and what prevents that next time.
@@ -54,6 +77,7 @@ std::string_view explain_loss(nodes::FeedLoss loss);
 struct FeedSession {
   uint64_t number = 0;
   uint64_t consumer = 0;  ///< It must be stored with each position.
+  FeedPart part = {};
 };
 
 struct FeedOpening {
@@ -62,14 +86,16 @@ struct FeedOpening {
   bool takes_over = false;
   /// Unless it is 0, a late copy of this call gets the same session instead of ending it.
   uint64_t instance = 0;
+  FeedPart part = {};
 };
 
 struct FeedReading {
   WatchPosition from = {};  ///< Empty: the stream begins with a copy of the existing keys.
   uint64_t session = 0;     ///< 0: the caller only looks at the feed.
-  int64_t checkpoint_ns = 5 * env::kSecond;
-  bool reports_idle = false;  ///< See ChangeBatch::is_idle.
+  int64_t checkpoint_ns = 5 * env::kSecond;  ///< 0: the stream has no checkpoints.
+  bool reports_idle = false;                 ///< See ChangeBatch::is_idle.
   size_t ranges_max = SIZE_MAX;
+  FeedPart part = {};  ///< Without a session, it may be nullopt although the feed has parts.
 };
 
 struct FeedStream {
@@ -81,12 +107,13 @@ class Feeds {
  public:
   Feeds(RangeCaller& ranges, Watches& watches) : ranges_(ranges), watches_(watches) {}
 
-  /// For an operator. `done` comes once every range is pinned. Repeating it changes the user,
+  /// For an operator, or a writer of the keys whose name and a dot begin that of the feed.
+  /// `done` comes once every range is pinned. Repeating it changes the user,
   /// restarts a lost feed, and can make a feed compact without losing a change. kConflict: the name
-  /// has another span, a compact feed is to keep every change, or there are too many feeds.
+  /// has other keys or parts, a compact feed is to keep every change, or there are too many feeds.
   /// kInvalidArgument: the name or the span is not valid.
   void create(const Caller& caller, FeedDefinition definition, Router::Done<FeedStatus> done);
-  /// For an operator.
+  /// For an operator, or the user that has created the feed.
   void remove(const Caller& caller, std::string name, Router::Done<service::Done> done);
 
   /// All feeds for a monitor, and otherwise those of the caller. Sorted by name.

@@ -23,6 +23,7 @@ void send_pin_commands(RangeCaller& ranges, const Caller& caller,
   for (kv::PinCommand& command : commands) {
     const bool frees =
         command.action == kv::PinCommand::Action::kDrop ||
+        command.action == kv::PinCommand::Action::kAdvanceShare ||
         (command.action == kv::PinCommand::Action::kAdvance && command.pin.is_feed());
     requests.push_back({{.kind = RangeRequest::Kind::kPin,
                          .command = kv::encode_pin_command(command),

@@ -22,6 +22,15 @@ constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
 /// This node may notice the failure of a leader a little earlier than its followers do.
 constexpr int64_t kOutOfReachNs = env::kSecond;
 constexpr int64_t kIdleCutNsMin = env::kSecond;
+/// Longer intervals are rounded to multiples of this.
+constexpr int64_t kCommonBeatNsMax = 5 * env::kSecond;
+
+/// The instant nearest to `time` at which the wall clock shows a multiple of `beat_ns`. Watches on
+/// all workers and nodes thus make their cuts together, and delay the writes of a range only once.
+env::MonotonicTime on_beat(const env::Clock& clock, env::MonotonicTime time, int64_t beat_ns) {
+  const int64_t past_ns = (clock.wall_ns() + (time - clock.now())) % beat_ns;
+  return time + (2 * past_ns < beat_ns ? -past_ns : beat_ns - past_ns);
+}
 
 }  // namespace
 
@@ -81,15 +90,17 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
   if (is_in<Delivering>()) {
     if (now >= delivering().nudge_at) nudge_parts(now);
     wake_at(delivering().nudge_at);
-  } else if (is_in<Waiting>() && (state.is_wanted || state.reports_idle)) {
+  } else if (is_in<Waiting>() && state.interval_ns != kNoCheckpoints &&
+             (state.is_wanted || state.reports_idle)) {
     begin_cut_if_due(now);
   }
 }
 
 void MergedWatch::begin_cut_if_due(env::MonotonicTime now) {
   const Checkpoints& state = *checkpoints_;
-  const env::MonotonicTime due =
-      state.is_wanted ? state.cut_at : std::max(state.cut_at, state.cut_began_at + kIdleCutNsMin);
+  const env::MonotonicTime due = state.is_wanted || state.interval_ns >= kIdleCutNsMin
+                                     ? state.cut_at
+                                     : std::max(state.cut_at, state.cut_began_at + kIdleCutNsMin);
   if (now < due) return wake_at(due);
   // A scan reads the present, so its next page would lie beyond the cut.
   const auto is_scanning = [](const auto& part) { return part.second.is_scanning(); };
@@ -118,6 +129,10 @@ void MergedWatch::end_cut(env::MonotonicTime began, Routed<Cut> reply) {
                              .nudge_at = now,
                              .nudge_ns = kFirstNudgeNs};
     state.cut_at = began + state.interval_ns;
+    if (!state.plan->is_backup) {
+      state.cut_at =
+          on_beat(hub_->clock, state.cut_at, std::min(state.interval_ns, kCommonBeatNsMax));
+    }
     state.cut_began_at = began;
   } else {
     state.phase = Waiting();
@@ -129,8 +144,12 @@ void MergedWatch::end_cut(env::MonotonicTime began, Routed<Cut> reply) {
 void MergedWatch::cut_failed(const service::Error& error) {
   Checkpoints& state = *checkpoints_;
   const env::MonotonicTime now = hub_->clock.now();
-  state.cut_at =
-      now + (kFirstCutRetryNs << std::min(state.plan->failures - 1, kCutRetryDoublingsMax));
+  const int64_t pause_ns = kFirstCutRetryNs
+                           << std::min(state.plan->failures - 1, kCutRetryDoublingsMax);
+  state.cut_at = now + pause_ns;
+  if (!state.plan->is_backup && error.reason == service::kTooManyHolds) {
+    state.cut_at = on_beat(hub_->clock, state.cut_at, pause_ns);
+  }
   if (!state.plan->needs_other_node) return;
   // Followers keep delivering the changes, so nothing else would end a stream without checkpoints.
   if (!state.out_of_reach_since) state.out_of_reach_since = now;

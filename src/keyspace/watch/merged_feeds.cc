@@ -41,7 +41,7 @@ void MergedWatch::follow_feed() {
   const auto feeds = hub_->service.administration().known_feeds();
   const auto feed = std::ranges::find(*feeds, feed_->number, &registry::FeedRecord::number);
   if (feed == feeds->end() || feed->is_compact != feed_->is_compact ||
-      (feed_->session != 0 && feed->consumer.session != feed_->session) ||
+      (feed_->session != 0 && feed->consumer_of(feed_->part).session != feed_->session) ||
       authorize_for_feed(user_, *feed, auth::Role::kAdmin)) {
     return fail({StatusCode::kUnavailable, "the feed or its consumer has changed: connect again"});
   }
@@ -68,8 +68,8 @@ void MergedWatch::note_backlog(PartAt at, size_t bytes) {
   const auto feeds = hub_->service.administration().known_feeds();
   std::vector<kv::PinCommand> commands;
   for (const registry::FeedRecord& feed : *feeds) {
-    if (feed.start != watched.start || feed.end != watched.end || feed.is_compact ||
-        std::ranges::count(readable, feed.number) == 0) {
+    const bool may_acknowledge = feed_ || span_of(feed) == span_of(watched);
+    if (!may_acknowledge || feed.is_compact || !std::ranges::contains(readable, feed.number)) {
       continue;
     }
     MR_COVERAGE("watch: a backlog extends the limit of its feed");

@@ -47,12 +47,15 @@ inline constexpr std::string_view kCompacted = "compacted";
 inline constexpr std::string_view kTooManyRanges = "too_many_ranges";
 
 inline constexpr int64_t kCheckpointNsMin = 100 * env::kMillisecond;
+/// As WatchSpec::checkpoint_ns: the watch reads what a feed has kept, but makes no cuts.
+inline constexpr int64_t kNoCheckpoints = INT64_MAX;
 
 /// The feed that a watch reads. The watch ends when the registry says something else about it.
 struct WatchedFeed {
   uint64_t number = 0;
   bool is_compact = false;
   uint64_t session = 0;  ///< 0: any.
+  std::optional<uint32_t> part = {};
 };
 
 struct WatchSpec {

@@ -287,6 +287,24 @@ TEST_P(CompactFeedTest, AcknowledgementOfSomeKeys_ReleasesOnlyTheirRows) {
   EXPECT_EQ(ranges_.descriptor("").pins.parts().size(), 1u);
 }
 
+TEST_P(CompactFeedTest, AcknowledgementOfAShare_ReleasesItsRows_HoweverManyThereAre) {
+  constexpr uint64_t kShares = 64;
+  const auto key_of = [](uint64_t share) { return std::to_string(100 + share); };
+  run_everywhere(Action::kAdd, {.id = kCompactId});
+  for (uint64_t share = 0; share < kShares; ++share) put(key_of(share), "v");
+  const uint64_t all = trim();
+  for (uint64_t share = 0; share < kShares; ++share) {
+    const Pin keys{.id = kCompactId,
+                   .revision = revision_of(""),
+                   .start = key_of(share),
+                   .end = key_of(share + 1)};
+    const SharedBytes command = encode_pin_command({Action::kAdvanceShare, keys});
+    EXPECT_EQ(version_needed(command), 7U);
+    ranges_.run("", command);
+    EXPECT_EQ(trim(), all / kShares * (kShares - share - 1));
+  }
+}
+
 TEST_P(CompactFeedTest, RandomChanges_ThroughSplitsMergesMovesAndRestarts_ReachTheCopy) {
   const SmallLimits few_marks([](std::string_view name, size_t usual, size_t) -> size_t {
     return name == "tombstones for a span" ? 1 : name == "bytes of marked spans" ? 40 : usual;

@@ -13,7 +13,7 @@ constexpr size_t kActionAt = 4;
 
 bool is_possible(const PinCommand& command) {
   using Action = PinCommand::Action;
-  if (command.action == Action::kAdvanceKeys || command.action == Action::kExtend) {
+  if (command.action >= Action::kAdvanceKeys && command.action <= Action::kAdvanceShare) {
     return command.pin.is_feed() && command.rows.empty();
   }
   if (command.action < Action::kAdd || command.action > Action::kTrim) return false;
@@ -86,6 +86,11 @@ bool needs_compact_feeds(std::string_view payload) {
   const std::optional<PinCommand> command = decode_pin_command(payload);
   return command &&
          (command->pin.is_compact() || command->action >= PinCommand::Action::kAdvanceKeys);
+}
+
+bool needs_shared_feeds(std::string_view payload) {
+  return is_pin_command(payload) && payload.size() > kActionAt &&
+         payload[kActionAt] == static_cast<char>(PinCommand::Action::kAdvanceShare);
 }
 
 bool sets_saving_limit(std::string_view payload) {

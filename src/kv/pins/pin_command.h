@@ -44,6 +44,9 @@ struct PinCommand {
     kAdvanceKeys = 8,
     /// Lets the feed hold kBacklogLimitFactor times the limit of the range until `pin.expires_at`.
     kExtend = 9,
+    /// Like kAdvanceKeys, for the keys of one consumer of a shared feed, so it divides the parts
+    /// however many they are. kTooLarge: kPinBytesMax forbids that. It needs Feature::kSharedFeeds.
+    kAdvanceShare = 10,
   };
   Action action = Action::kAdd;
   Pin pin{};                        ///< For kTrim, its span is that of the range, and its id is 1.
@@ -65,6 +68,7 @@ bool sets_saving_limit(std::string_view payload);
 bool has_snapshot_facts(std::string_view payload);
 /// True for a command that needs Feature::kCompactFeeds.
 bool needs_compact_feeds(std::string_view payload);
+bool needs_shared_feeds(std::string_view payload);
 
 inline bool is_pin_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&

@@ -82,16 +82,7 @@ ResultCode advance_feed_parts(const Pin& to, PinParts& parts) {
   return gaps_of(to, parts).empty() ? ResultCode::kApplied : ResultCode::kEnded;
 }
 
-/// A consumer in the middle of a backlog has read some keys of the range further than others.
-void divide_feed_parts(const Pin& span, PinParts& parts) {
-  constexpr size_t kDividedPartsMax = 16;
-  size_t bytes = 0;
-  size_t own_parts = 0;
-  for (const Pin& part : parts) {
-    bytes += encoded_bytes(part);
-    if (part.belongs_with(span)) ++own_parts;
-  }
-  if (own_parts >= kDividedPartsMax || bytes > kPinBytesMax / 4) return;
+void divide_at_ends(const Pin& span, PinParts& parts) {
   for (const std::string* key : {&span.start, &span.end}) {
     const auto whole = std::ranges::find_if(parts, [&](const Pin& part) {
       return part.belongs_with(span) && part.start < *key && part.contains(*key);
@@ -102,6 +93,29 @@ void divide_feed_parts(const Pin& span, PinParts& parts) {
     left.end = whole->start = *key;
     parts.insert(whole, std::move(left));
   }
+}
+
+/// A consumer in the middle of a backlog has read some keys of the range further than others.
+void divide_feed_parts(const Pin& span, PinParts& parts) {
+  constexpr size_t kDividedPartsMax = 16;
+  size_t bytes = 0;
+  size_t own_parts = 0;
+  for (const Pin& part : parts) {
+    bytes += encoded_bytes(part);
+    if (part.belongs_with(span)) ++own_parts;
+  }
+  if (own_parts < kDividedPartsMax && bytes <= kPinBytesMax / 4) divide_at_ends(span, parts);
+}
+
+/// A part that spans the keys of two consumers would never move, because neither of them covers it.
+/// The registry limits the boundaries between consumers, so that they normally fit.
+ResultCode advance_share(const Pin& to, PinParts& parts) {
+  PinParts divided = parts;
+  divide_at_ends(to, divided);
+  const ResultCode code = advance_feed_parts(to, divided);
+  if (divided.size() > parts.size() && has_too_many(to, divided)) return ResultCode::kTooLarge;
+  parts = std::move(divided);
+  return code;
 }
 
 ResultCode extend_feed(const Pin& feed, PinParts& parts) {
@@ -181,6 +195,8 @@ ResultCode run_pin_command(const PinCommand& command, Revision revision,
     code = drop_pin(pin, parts);
   } else if (command.action == PinCommand::Action::kExtend) {
     code = extend_feed(pin, parts);
+  } else if (command.action == PinCommand::Action::kAdvanceShare) {
+    if (pin.revision < revision) code = advance_share(pin, parts);
   } else if (pin.revision < revision) {
     if (command.action == PinCommand::Action::kAdvanceKeys) divide_feed_parts(pin, parts);
     code = pin.is_feed() ? advance_feed_parts(pin, parts) : fix_snapshot(pin, parts);

@@ -22,6 +22,7 @@ std::optional<auth::Role> role_for(Access access) {
   switch (access) {
     case Access::kAnyone:
     case Access::kUser:
+    case Access::kFeedOperator:
       return std::nullopt;
     case Access::kReader:
       return auth::Role::kReader;
@@ -30,7 +31,6 @@ std::optional<auth::Role> role_for(Access access) {
     case Access::kMonitor:
       return auth::Role::kMonitor;
     case Access::kOperator:
-    case Access::kFeedOperator:
       return auth::Role::kOperator;
     case Access::kBackup:
       return auth::Role::kBackup;
@@ -41,8 +41,7 @@ std::optional<auth::Role> role_for(Access access) {
 }
 
 bool is_open_to_backup_user(Access access, const auth::User* user) {
-  return (access == Access::kMonitor || access == Access::kFeedOperator) && user != nullptr &&
-         auth::has_backup_role(user->grants);
+  return access == Access::kMonitor && user != nullptr && auth::has_backup_role(user->grants);
 }
 
 bool changes_access(const Route& route) {

@@ -32,6 +32,15 @@ responses::Feed feed_response(const keyspace::FeedStatus& feed) {
                       .compact = definition.compact};
   if (definition.compact) out.has_consumer = feed.has_consumer;
   if (feed.awaits_copy) out.awaits_copy = true;
+  if (feed.is_created_by_user) out.created_by_user = true;
+  out.slowest_part = feed.slowest_part;
+  if (!feed.parts.empty()) out.parts.emplace();
+  for (uint32_t i = 0; i < feed.parts.size(); ++i) {
+    const keyspace::FeedKeys keys = keyspace::keys_of(definition, i).value();
+    out.parts->push_back({responses::unless_empty(keys.start), responses::unless_empty(keys.end),
+                          feed.parts[i].has_consumer});
+    if (feed.parts[i].awaits_copy) out.parts->back().awaits_copy = true;
+  }
   if (feed.is_lost) {
     constexpr std::string_view kReasons[] = {"unknown", "history_limit", "disk_space",
                                              "large_write"};
@@ -74,11 +83,25 @@ std::string feed_name_of(const Call& call) {
   return http::percent_decode(call.path.name, name) ? name : std::string();
 }
 
+/// The parts of a feed count their sessions separately, so the text also names the part.
+std::string session_suffix(keyspace::FeedPart part) {
+  return part ? "/" + std::to_string(*part) : std::string();
+}
+
+/// False unless the text is that of a session of `session.part`.
+bool parse_session(std::string_view text, keyspace::FeedSession& session) {
+  const std::string suffix = session_suffix(session.part);
+  if (!text.ends_with(suffix)) return false;
+  text.remove_suffix(suffix.size());
+  return api::parse_number(text, session.number) && session.number != 0;
+}
+
 /// A request of a consumer, with the feed that it is for.
 struct ConsumerRequest {
   Caller caller;
   api::ConsumerBody body;
   keyspace::FeedDefinition feed = {};
+  keyspace::FeedKeys keys = {};  ///< Of the part, or of the whole feed.
   std::string history = {};
   keyspace::WatchPosition position = {};  ///< Empty if the body has none.
   keyspace::FeedSession session = {};     ///< With the consumer that the position names.
@@ -96,7 +119,13 @@ bool take_feed_position(http::Exchange& exchange, ConsumerRequest& request) {
   const std::optional<EventId> parts = split_id(request.body.position);
   std::optional<keyspace::WatchPosition> position;
   if (parts && parts->names_span && !parts->history.empty()) {
-    position = parse_position(parts->position, request.feed.start, request.feed.end);
+    position = parse_position(parts->position, request.keys.start, request.keys.end);
+  }
+  if (!position && !request.feed.parts.empty()) {
+    send_problem(exchange,
+                 "\"position\" does not belong to this part of the feed: store one position for "
+                 "each part, and send it with the \"part\" from which it came");
+    return false;
   }
   if (!parts || !position) {
     send_problem(
@@ -142,10 +171,12 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
   if (wrong.empty() && kind == api::ConsumerCall::kAcknowledge && body.position.empty()) {
     wrong = "the field \"position\" is missing";
   }
-  if (wrong.empty() && !body.session.empty() &&
-      (!api::parse_number(body.session, request.session.number) || request.session.number == 0)) {
+  request.session.part = body.part;
+  if (wrong.empty() && !body.session.empty() && !parse_session(body.session, request.session)) {
     wrong = "\"session\" must be the text that POST /v1/feeds/NAME/open has returned";
+    if (body.part || body.session.contains('/')) wrong += " for the same \"part\"";
   }
+  if (body.part) request.checkpoint_ns = 0;
   if (wrong.empty() && !body.checkpoint.empty()) {
     wrong = take_checkpoint_interval(body.checkpoint, request.checkpoint_ns);
   }
@@ -154,7 +185,10 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
   request.caller.forwarded = false;
   auto proceed = [request = std::move(request), then](
                      http::ExchangePtr exchange, const keyspace::FeedDefinition& feed) mutable {
+    const service::Reply<keyspace::FeedKeys> keys = keyspace::keys_of(feed, request.body.part);
+    if (!keys.is_ok()) return send_history_error(*exchange, keys.error());
     request.feed = feed;
+    request.keys = keys.value();
     check_feed_position(std::move(exchange), std::move(request), then);
   };
   call.context.router.feeds().definition(
@@ -165,13 +199,14 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
 void begin_feed_session(http::ExchangePtr exchange, ConsumerRequest request) {
   const auto response_of =
       [is_compact = request.feed.compact.value_or(false)](const keyspace::FeedSession& session) {
-        return responses::FeedSession{std::to_string(session.number), is_compact};
+        return responses::FeedSession{std::to_string(session.number) + session_suffix(session.part),
+                                      is_compact};
       };
   keyspace::Feeds& feeds = context_of(*exchange).router.feeds();
   const std::string& instance = request.body.instance;
   feeds.open(request.caller, request.feed.name,
              {!request.position.empty(), request.session.consumer, request.body.takes_over,
-              instance.empty() ? 0 : kv::crc64(instance) | 1},
+              instance.empty() ? 0 : kv::crc64(instance) | 1, request.body.part},
              feeds_json_if_ok(std::move(exchange), response_of));
 }
 
@@ -179,11 +214,11 @@ void stream_feed(http::ExchangePtr exchange, ConsumerRequest request) {
   Context& context = context_of(*exchange);
   // The exchange owns the stream, which owns the watch. So the exchange exists whenever this runs.
   Task wake = [&waiting = *exchange] { waiting.resume(); };
-  auto opened = [&context, feed = request.feed, history = request.history,
+  auto opened = [&context, keys = request.keys, history = request.history,
                  consumer = request.session.consumer,
                  exchange = std::move(exchange)](keyspace::Routed<keyspace::FeedStream> reply) {
     if (exchange->is_abandoned()) return;
-    IdFormat ids = IdFormat::of_span(feed.start, feed.end);
+    IdFormat ids = IdFormat::of_span(keys.start, keys.end);
     if (!reply.is_ok()) {
       if (reply.error().reason == keyspace::kTooManyRanges)
         return send_problem(*exchange, ids.too_long());
@@ -192,7 +227,7 @@ void stream_feed(http::ExchangePtr exchange, ConsumerRequest request) {
     }
     keyspace::FeedStream stream = std::get<0>(std::move(reply.result));
     ids =
-        IdFormat::of_span(feed.start, feed.end, stream.consumer != 0 ? stream.consumer : consumer);
+        IdFormat::of_span(keys.start, keys.end, stream.consumer != 0 ? stream.consumer : consumer);
     ids.prefix = history_prefix(history);
     if (!ids.id_of(stream.changes->position())) return send_problem(*exchange, ids.too_long());
     exchange->response.add_header("Multiraft-History", history);
@@ -204,7 +239,7 @@ void stream_feed(http::ExchangePtr exchange, ConsumerRequest request) {
   context.router.feeds().read(
       request.caller, request.feed.name,
       {std::move(request.position), request.session.number, request.checkpoint_ns,
-       request.body.reports_idle, kLongPositionRangesMax},
+       request.body.reports_idle, kLongPositionRangesMax, request.body.part},
       std::move(wake), std::move(opened));
 }
 
@@ -232,10 +267,11 @@ void put_feed(Call& call) {
   std::string wrong = api::parse_feed_body(call.body, body);
   if (wrong.empty()) wrong = take_span(std::move(body.span), span);
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  call.context.router.feeds().create(call.caller,
-                                     {feed_name_of(call), std::move(span.start),
-                                      std::move(span.end), std::move(body.user), body.compact},
-                                     feeds_json_if_ok(std::move(call.exchange), feed_response));
+  call.context.router.feeds().create(
+      call.caller,
+      {feed_name_of(call), std::move(span.start), std::move(span.end), std::move(body.user),
+       body.compact, std::move(body.parts)},
+      feeds_json_if_ok(std::move(call.exchange), feed_response));
 }
 
 void delete_feed(Call& call) {

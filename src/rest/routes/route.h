@@ -30,7 +30,7 @@ enum class Access : uint8_t {
   kOperator,      ///< Changes members, leaders, ranges and rules; creates groups.
   kAdmin,         ///< Deletes groups, loads backups, forces a recovery.
   kBackup,        ///< Copies whole groups out, and reports backups.
-  kFeedOperator,  ///< An operator, or the role `backup`, for which the router checks the name.
+  kFeedOperator,  ///< Any user, because the role that the router demands depends on the name.
 };
 
 /// True for requests that may change the registry, or that copy whole groups.

@@ -32,6 +32,13 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
       if (found == index_of.end()) continue;
       FeedHealth& feed = feeds[found->second];
       feed.history_bytes += part.bytes;
+      const auto& slowest = entry->report.history.slowest_parts;
+      if (part.lag_seconds > feed.lag_seconds) feed.slowest_part.reset();
+      if (const auto named =
+              std::ranges::find(slowest, part.number, &nodes::HistoryReport::SlowestPart::number);
+          named != slowest.end() && part.lag_seconds >= feed.lag_seconds) {
+        feed.slowest_part = named->part;
+      }
       feed.lag_seconds = std::max(feed.lag_seconds, part.lag_seconds);
       feed.is_lagging |= part.is_lagging;
       feed.is_lost |= part.lost_after && *part.lost_after >= records[found->second].pinnings;
@@ -60,8 +67,10 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
       (feed.is_for_backup ? lost_backups : uncopied).add(feed.name);
     }
     if (feed.is_lagging && !feed.is_lost) {
+      const std::string part =
+          feed.slowest_part ? " in part " + std::to_string(*feed.slowest_part) : "";
       (feed.is_for_backup ? lagging_backups : lagging)
-          .add(feed.name, " (" + std::to_string(feed.lag_seconds) + " s behind)");
+          .add(feed.name, " (" + std::to_string(feed.lag_seconds) + " s behind" + part + ")");
     }
   }
   add_problem(

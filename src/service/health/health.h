@@ -39,6 +39,8 @@ struct FeedHealth {
   nodes::FeedLoss loss = nodes::FeedLoss::kUnknown;
   bool is_for_backup = false;  ///< `backup follow` is its consumer.
   bool awaits_copy = false;    ///< See registry::FeedRecord::open_restart.
+  /// The part that has not acknowledged the change of `lag_seconds`, if the feed has parts.
+  std::optional<uint32_t> slowest_part = {};
 
   bool has_open_loss() const { return is_lost || awaits_copy; }
 };

@@ -41,10 +41,32 @@ void HistorySurvey::add(GroupId id, const PinnedRange& range) {
     }
     nodes::HistoryReport::Feed& feed = feeds_[pin.id];
     feed.bytes += held.bytes;
-    feed.lag_seconds = std::max(feed.lag_seconds, (now_.value - since.value) / 1'000);
+    const uint64_t lag_seconds = (now_.value - since.value) / 1'000;
+    if (lag_seconds >= feed.lag_seconds) note_slowest_part(pin.id, range);
+    feed.lag_seconds = std::max(feed.lag_seconds, lag_seconds);
     feed.is_lagging |= held.bytes > half || pin == first;
   }
   histories_.push_back(std::move(history));
+}
+
+/// Neighboring parts share a piece of the pin until one of them acknowledges a later revision. None
+/// of them is named meanwhile, because the row may belong to any.
+void HistorySurvey::note_slowest_part(uint64_t number, const PinnedRange& range) {
+  slowest_parts_.erase(number);
+  const auto feed = std::ranges::find(*view_.feeds(), number, &registry::FeedRecord::number);
+  const std::string* const key = range.use.oldest_piece(number);
+  if (feed == view_.feeds()->end() || key == nullptr) return;
+  const auto after =
+      std::ranges::upper_bound(feed->parts, *key, {}, &registry::FeedPartRecord::start);
+  const auto reaches_next_part = [&](const kv::Pin& piece) {
+    return piece.is_feed() && piece.id == number && piece.contains(*key) &&
+           after != feed->parts.end() && piece.contains(after->start);
+  };
+  if (after == feed->parts.begin() ||
+      std::ranges::any_of(range.descriptor.pins.parts(), reaches_next_part)) {
+    return;
+  }
+  slowest_parts_[number] = static_cast<uint32_t>(after - feed->parts.begin() - 1);
 }
 
 HistorySurvey::Result HistorySurvey::finish(const host::DiskGuard& disk) {
@@ -73,6 +95,9 @@ HistorySurvey::Result HistorySurvey::finish(const host::DiskGuard& disk) {
   for (auto& [number, feed] : feeds_) {
     feed.number = number;
     result.report.feeds.push_back(feed);
+  }
+  for (const auto& [number, part] : slowest_parts_) {
+    result.report.slowest_parts.push_back({number, part});
   }
   return result;
 }

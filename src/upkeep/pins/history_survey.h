@@ -31,10 +31,13 @@ class HistorySurvey {
   Result finish(const host::DiskGuard& disk);
 
  private:
+  void note_slowest_part(uint64_t number, const PinnedRange& range);
+
   const PinKeeperOptions& options_;
   const registry::RegistryView& view_;
   const kv::WallTime now_;
   std::map<uint64_t, nodes::HistoryReport::Feed> feeds_;
+  std::map<uint64_t, uint32_t> slowest_parts_;  ///< By the number of the feed.
   std::set<PinName> snapshots_;
   std::map<uint64_t, uint64_t> snapshot_bytes_;
   std::vector<GroupId> full_ranges_;

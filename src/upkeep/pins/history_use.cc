@@ -47,9 +47,18 @@ void HistoryUse::add(const kv::HistoryPage& page) {
   bytes_ += page.kept_bytes;
   for (size_t i = 0; i < page.held.size(); ++i) {
     const kv::HistoryPage::Held& held = page.held[i];
-    if (held.bytes > 0)
-      holders_[PinName::of(page.pins.parts()[i])].add({held.bytes, held.oldest.value});
+    if (held.bytes == 0) continue;
+    const kv::Pin& pin = page.pins.parts()[i];
+    holders_[PinName::of(pin)].add({held.bytes, held.oldest.value});
+    if (!pin.is_feed()) continue;
+    auto& oldest = oldest_pieces_.try_emplace(pin.id, held.oldest, pin.start).first->second;
+    if (held.oldest < oldest.first) oldest = {held.oldest, pin.start};
   }
+}
+
+const std::string* HistoryUse::oldest_piece(uint64_t feed) const {
+  const auto found = oldest_pieces_.find(feed);
+  return found == oldest_pieces_.end() ? nullptr : &found->second.second;
 }
 
 void HistoryUse::follow(const kv::Pins& pins) {

@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "kv/pins/history_reads.h"
 #include "kv/pins/pin.h"
@@ -73,6 +75,9 @@ class HistoryUse {
   uint64_t bytes() const { return bytes_; }
   /// Only pins that hold rows. Holding::oldest is a revision.
   const std::map<PinName, Holding>& holders() const { return holders_; }
+  /// The first key of the piece of a feed's pin that held its oldest row in the last pass. Null if
+  /// the feed held no row.
+  const std::string* oldest_piece(uint64_t feed) const;
 
  private:
   // -- At the first page.
@@ -81,6 +86,7 @@ class HistoryUse {
 
   uint64_t bytes_ = 0;
   std::map<PinName, Holding> holders_;
+  std::map<uint64_t, std::pair<kv::Revision, std::string>> oldest_pieces_;  ///< By feed.
 };
 
 }  // namespace multiraft::upkeep

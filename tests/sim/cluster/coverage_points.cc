@@ -208,6 +208,7 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "sim: reader learns that its snapshot is gone",
     "sim: a limit ends a snapshot",
     "sim: checkpoint of several ranges",
+    "sim: a consumer turns to another part",
     "sim: consumer learns that its feed is lost",
     "sim: watcher asks for changes that its feed has released",
     "sim: a round of a cut is delayed",

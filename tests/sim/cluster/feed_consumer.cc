@@ -1,10 +1,12 @@
 #include "feed_consumer.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/span.h"
 #include "random_time.h"
 #include "registry/view.h"
 
@@ -28,7 +30,45 @@ void FeedConsumer::create_next() {
   feed_ = {prefix_ + std::to_string(++feeds_), span.start, span.end, ""};
   if (opens_ && scene_.random().chance(0.5)) feed_.compact = true;
   takes_over_ = false;
+  draw_parts();
   create();
+}
+
+void FeedConsumer::draw_parts() {
+  Prng& random = scene_.random();
+  if (opens_ && !scene_.machines().settings().upgrades && random.chance(0.4)) {
+    std::set<std::string> keys;
+    for (uint64_t left = random.between(1, 3); left > 0; --left) {
+      const std::string key = scene_.draw_key();
+      if (key > feed_.start && span_of(feed_).ends_after(key)) keys.insert(key);
+    }
+    feed_.parts.assign(keys.begin(), keys.end());
+  }
+  parts_behind_ = feed_.parts.size();
+  resting_.assign(parts_behind_ + 1, {});
+  part_ = feed_.parts.empty() ? keyspace::FeedPart() : keyspace::FeedPart(0);
+  keys_ = keyspace::keys_of(feed_, part_).value();
+}
+
+void FeedConsumer::turn_to_next_part() {
+  MR_COVERAGE("sim: a consumer turns to another part");
+  disconnect();
+  const auto swap_with = [this](RestingPart& part) {
+    std::swap(pinned_at_, part.pinned_at);
+    std::swap(session_, part.session);
+    std::swap(stored_consumer_, part.stored_consumer);
+    std::swap(takes_over_, part.takes_over);
+    first_.swap(part.first);
+    stored_.swap(part.stored);
+    acknowledged_.swap(part.acknowledged);
+  };
+  swap_with(resting_[*part_]);
+  part_ = static_cast<uint32_t>((*part_ + 1) % resting_.size());
+  swap_with(resting_[*part_]);
+  keys_ = keyspace::keys_of(feed_, part_).value();
+  // An opening without a position may have been answered although none was stored afterwards.
+  takes_over_ |= stored_.empty();
+  retry_later(&FeedConsumer::open);
 }
 
 void FeedConsumer::create() {
@@ -85,7 +125,7 @@ void FeedConsumer::start_at_snapshot() {
 }
 
 void FeedConsumer::open() {
-  const keyspace::FeedOpening opening{!stored_.empty(), stored_consumer_, takes_over_};
+  const keyspace::FeedOpening opening{!stored_.empty(), stored_consumer_, takes_over_, 0, part_};
   ++unsettled_openings_;
   scene_.calls().call<keyspace::FeedSession>(
       [name = feed_.name, opening](keyspace::Router& router, auto done) {
@@ -171,7 +211,7 @@ void FeedConsumer::acknowledge(const keyspace::WatchPosition& position,
 /// By then, the ranges of the position may have split or merged.
 void FeedConsumer::acknowledge_later(const keyspace::WatchPosition& position) {
   scene_.pause(4, [this, position, name = feed_.name, session = session_] {
-    if (!is_calm_ && name == feed_.name) acknowledge(position, session);
+    if (!is_calm_ && name == feed_.name && session.part == part_) acknowledge(position, session);
   });
 }
 
@@ -216,6 +256,7 @@ void FeedConsumer::resume_later() {
   if (random.chance(0.2)) check_status();
   if (opens_ && !is_calm_) {
     if (!feed_.compact && random.chance(0.1)) return retry_later(&FeedConsumer::convert);
+    if (part_ && random.chance(0.4)) return turn_to_next_part();
     if (random.chance(0.15)) return retry_later(&FeedConsumer::open);
     if (random.chance(0.1)) {
       takes_over_ = true;
@@ -244,8 +285,8 @@ void FeedConsumer::connect(bool rewinds) {
   merges_ = scene_.truth().merges();
   is_rewound_ = rewinds && !first_.empty() && first_ != stored_;
   keyspace::WatchSpec spec;
-  spec.start = feed_.start;
-  spec.end = feed_.end;
+  spec.start = keys_.start;
+  spec.end = keys_.end;
   spec.from = is_rewound_ ? first_ : stored_;
   spec.checkpoint_ns = keyspace::kCheckpointNsMin * static_cast<int64_t>(random.between(1, 3));
   machines.say(node_, "feed " + feed_.name + " is read from " + position_text(spec.from));
@@ -266,8 +307,11 @@ void FeedConsumer::connect(bool rewinds) {
           router.local_caller(), spec, std::move(woken),
           in_this_attempt([this](auto reply) { opened(std::move(reply)); }));
     }
-    const keyspace::FeedReading reading{spec.from, is_rewound_ ? 0 : session_.number,
-                                        spec.checkpoint_ns, scene_.random().chance(0.3)};
+    keyspace::FeedReading reading{spec.from, is_rewound_ ? 0 : session_.number, spec.checkpoint_ns,
+                                  scene_.random().chance(0.3)};
+    reading.part = part_;
+    if (part_ && !is_calm_ && scene_.random().chance(0.3)) reading.checkpoint_ns = 0;
+    has_checkpoints_ = reading.checkpoint_ns != 0;
     router.feeds().read(router.local_caller(), feed_.name, reading, std::move(woken),
                         in_this_attempt([this](keyspace::Routed<keyspace::FeedStream> reply) {
                           if (!reply.is_ok()) return failed(reply.error());
@@ -278,7 +322,7 @@ void FeedConsumer::connect(bool rewinds) {
 
 void FeedConsumer::leave_later() {
   scene_.pause(3, in_this_attempt([this] {
-                 if (!is_calm_ || is_rewound_) resume_later();
+                 if (!is_calm_ || is_rewound_ || !has_checkpoints_) resume_later();
                }));
 }
 
@@ -355,7 +399,7 @@ void FeedConsumer::take_position(bool is_checkpoint) {
     scene_.machines().say(node_,
                           "feed " + feed_.name + " has a checkpoint at " + position_text(position));
     if (position.size() > 1) MR_COVERAGE("sim: checkpoint of several ranges");
-    violate(scene_.judge().add({"a checkpoint", feed_.start, feed_.end, position, connected_at_}));
+    violate(scene_.judge().add({"a checkpoint", keys_.start, keys_.end, position, connected_at_}));
   }
   Prng& random = scene_.random();
   if (is_calm_ || is_rewound_ || !random.chance(is_checkpoint || first_.empty() ? 0.8 : 0.2))
@@ -369,6 +413,14 @@ void FeedConsumer::take_position(bool is_checkpoint) {
 }
 
 bool FeedConsumer::has_caught_up(std::string& missing) {
+  if (!has_part_caught_up(missing)) return false;
+  if (parts_behind_ == 0) return true;
+  --parts_behind_;
+  turn_to_next_part();
+  return false;
+}
+
+bool FeedConsumer::has_part_caught_up(std::string& missing) {
   missing = "feed " + feed_.name + " has no stream";
   if (!stream_ || is_rewound_) return false;
   // A checkpoint from before a merge frees rows only up to the lower of its two revisions, and
@@ -382,7 +434,7 @@ bool FeedConsumer::has_caught_up(std::string& missing) {
     return !scene_.truth().next_change(key, covered(checkpoint_, key));
   };
   if (checkpoint_.empty() ||
-      !std::ranges::all_of(scene_.truth().keys(feed_.start, feed_.end), is_covered)) {
+      !std::ranges::all_of(scene_.truth().keys(keys_.start, keys_.end), is_covered)) {
     return false;
   }
   missing = "feed " + feed_.name + " cannot be acknowledged";

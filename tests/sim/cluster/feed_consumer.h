@@ -4,12 +4,14 @@
 // each change once, and may learn that the changes are gone only if its feed has lost a pin.
 //
 // Most consumers open their feeds instead, and get their first copy from the stream. Their feeds
-// may be compact, or become so.
+// may be compact, or become so. Some feeds have parts, which the consumer reads in turn, so that
+// each part must keep its changes while the others are acknowledged.
 
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "change_judge.h"
 #include "copy_judge.h"
@@ -42,8 +44,20 @@ class FeedConsumer {
   const std::string& feed() const { return feed_.name; }
 
  private:
+  /// The members of these names, for a part that is not being read.
+  struct RestingPart {
+    uint64_t pinned_at = 0;
+    keyspace::FeedSession session;
+    uint64_t stored_consumer = 0;
+    bool takes_over = false;
+    keyspace::WatchPosition first, stored, acknowledged;
+  };
+
   // -- The feed.
   void create_next();
+  void draw_parts();
+  void turn_to_next_part();
+  bool has_part_caught_up(std::string& missing);
   void create();
   void restart();
   void start_at_snapshot();
@@ -84,6 +98,10 @@ class FeedConsumer {
   const bool is_slow_;  ///< Its acknowledgements take long to arrive.
   const bool opens_;    ///< Otherwise it is written for 0.4.0.
   keyspace::FeedDefinition feed_;
+  keyspace::FeedPart part_;
+  keyspace::FeedKeys keys_;           ///< Of the part, or of the whole feed.
+  std::vector<RestingPart> resting_;  ///< One for each part.
+  size_t parts_behind_ = 0;           ///< Besides this one. has_caught_up() visits them.
   uint64_t feeds_ = 0;
   uint64_t number_ = 0;
   uint64_t pinned_at_ = 0;  ///< KeySpace::moment() before the last restart.
@@ -107,6 +125,7 @@ class FeedConsumer {
   size_t merges_ = 0;          ///< How many there had been by then.
   bool is_rewound_ = false;    ///< The stream began at `first_`, so its positions are not stored.
   bool is_stalled_ = false;
+  bool has_checkpoints_ = true;
   std::unique_ptr<keyspace::ChangeStream> stream_;
   std::optional<CopyJudge> copy_;
   std::optional<ChangeJudge> judge_;  ///< Only while the stream must have every change.

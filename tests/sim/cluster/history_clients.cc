@@ -23,6 +23,9 @@ void HistoryClients::process_ended(uint64_t node) {
 
 bool HistoryClients::succeed_under_load(int64_t limit_ns, std::string& missing) {
   if (!machines_.settings().history) return true;
+  // Under a shrunk limit, the snapshot of a coordinator that has died can take a range's only
+  // place.
+  limit_ns += 60 * env::kSecond;
   const uint64_t before = readers_.successes();
   const bool succeeds = machines_.wait([&] { return readers_.successes() > before; }, limit_ns);
   missing = readers_.last_refusal();

@@ -52,7 +52,8 @@ std::string PinLedger::update(std::vector<kv::Pin> parts, const Cause& cause,
         drops_[{old.is_feed(), old.id}] = cause.moment;
         if (lost.empty() || lost.back() != old) lost.push_back(old);
       } else if (now->revision != old.revision &&
-                 !((is_caused_by(PinAction::kAdvance) || is_caused_by(PinAction::kAdvanceKeys)) &&
+                 !((is_caused_by(PinAction::kAdvance) || is_caused_by(PinAction::kAdvanceKeys) ||
+                    is_caused_by(PinAction::kAdvanceShare)) &&
                    now->revision == command->pin.revision && may_advance(old, *now))) {
         return "WRONG: " + name_of(old, key) + " moves from revision " + to_string(old.revision) +
                " to " + to_string(now->revision);
