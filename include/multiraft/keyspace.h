@@ -64,11 +64,11 @@ struct CounterRules {
 };
 
 struct KeyOperation {
-  enum class Kind : uint8_t { kGet, kPut, kErase, kAdd, kMax };
+  enum class Kind : uint8_t { kGet, kPut, kErase, kAdd, kMax, kAppend };
   Kind kind = Kind::kGet;
-  std::string key{};
-  std::string value{};       ///< For kPut.
-  uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates the key. 0: never expires.
+  std::string key{};         ///< For kAppend: the prefix of the log.
+  std::string value{};       ///< For kPut and kAppend.
+  uint32_t ttl_seconds = 0;  ///< For kPut, kAppend, and a kAdd that creates the key. 0: no expiry.
   int64_t by = 0;            ///< For kAdd and kMax.
   bool keep_ttl = false;     ///< For kPut; see KeyWriteOptions.
   CounterRules rules{};      ///< For kAdd.
@@ -87,11 +87,15 @@ struct KeyOperation {
   static KeyOperation max(std::string key, int64_t to) {
     return {Kind::kMax, std::move(key), {}, 0, to};
   }
+  /// See Keyspace::append(). A transaction can append to only one prefix, and a batch to none.
+  static KeyOperation append(std::string prefix, std::string value) {
+    return {Kind::kAppend, std::move(prefix), std::move(value)};
+  }
 };
 
 struct KeyResult {
-  bool found = false;     ///< For kGet and kErase: the key existed.
-  std::string value;      ///< For kGet; for kAdd, the sum in decimal text.
+  bool found = false;  ///< For kGet and kErase: the key existed.
+  std::string value;   ///< For kGet; for kAdd, the sum in decimal text; for kAppend, the new key.
   uint64_t revision = 0;  ///< Of the write, or of the value that was read.
   /// For kGet; see KeyValue.
   std::optional<uint32_t> ttl_seconds{};
@@ -208,7 +212,7 @@ struct KeyEvent {
     kErase,  ///< The key was erased or has expired.
     /// Only in a feed: the events so far lead to the state that the keys had at `time_ms`.
     kCheckpoint,
-    // -- Only in Keyspace::watch_events(), and kProgress also with KeyFeedOptions::progress.
+    // -- Only in Keyspace::watch_events(), and kProgress also in some feeds (KeyFeedOptions).
     kSynced,        ///< The initial listing is complete.
     kProgress,      ///< `position` has changed.
     kConnected,     ///< All ranges are being watched.
@@ -250,7 +254,7 @@ struct KeyWatchOptions {
 };
 
 /// The consumer of a feed. Its events are kPut, kErase and kCheckpoint, unless the feed is compact
-/// or the options ask for more. kConflict: another consumer has taken the feed over.
+/// or the options ask for others. kConflict: another consumer has taken the feed over.
 class KeyFeed : public KeyEventStream {
  public:
   /// Lets the cluster forget the changes up to an event's position, so store that position first.
@@ -263,7 +267,7 @@ class KeyFeed : public KeyEventStream {
 
 /// How a KeyFeed relates to other readers of its feed.
 enum class KeyFeedAccess : uint8_t {
-  /// kExclusive for a compact feed. Otherwise nothing keeps two such consumers apart.
+  /// kExclusive for a compact feed or a part. Otherwise nothing keeps two such consumers apart.
   kDefault,
   /// It is the feed's one consumer, and ends an earlier KeyFeed of the same consumer. kConflict if
   /// the feed has another one.
@@ -288,6 +292,11 @@ struct KeyFeedOptions {
   bool progress = false;
   /// Adds kIdle events at the interval of checkpoints, but at most one per second.
   bool idle = false;
+  /// For a feed with parts: the one to consume, from 0. Each part has its own position and its own
+  /// exclusive consumer. It always gets kProgress events. Only kLook can read all parts together.
+  std::optional<uint32_t> part{};
+  /// A part also gets kCheckpoint events, and may use `idle`.
+  bool part_checkpoints = false;
 };
 
 struct KeyFeedCreateOptions {
@@ -295,6 +304,14 @@ struct KeyFeedCreateOptions {
   /// has the exact state at each checkpoint, but may miss values between two of them, get a put
   /// twice, and get kEraseSpan. An existing feed is converted without a gap, and stays compact.
   bool compact = false;
+  /// Up to 63 ascending keys within the span. They divide the feed into parts, one more than there
+  /// are keys, which different consumers can read. They cannot be changed later.
+  std::vector<std::string> parts{};
+};
+
+struct KeyFeedPartStatus {
+  KeySpan span;
+  bool has_consumer = false;
 };
 
 struct KeyFeedStatus {
@@ -304,7 +321,8 @@ struct KeyFeedStatus {
   uint64_t history_bytes = 0;  ///< The space that its changes take in one replica of each range.
   uint64_t lag_seconds = 0;    ///< The age of its oldest change that is not acknowledged.
   bool is_compact = false;
-  bool has_consumer = false;  ///< An exclusive one.
+  bool has_consumer = false;               ///< An exclusive one.
+  std::vector<KeyFeedPartStatus> parts{};  ///< Empty if the feed is not divided.
 };
 
 /// Keys have 1 byte to 4 KiB, values up to 8 MiB. Thread-safe. All calls block, so never make them
@@ -338,6 +356,12 @@ class Keyspace {
                       const CounterRules& rules = {});
   /// Raises a counter to `to` unless it is higher, and creates a missing one. It fails like add().
   Status max(std::string_view key, int64_t to, const KeyWriteOptions& options = {});
+  /// Writes a new key at the end of a log, and returns that key: `prefix` and 20 hexadecimal
+  /// digits. Keys rise in the order of commits, so a reader that has seen one never finds a smaller
+  /// one later. `options` must have neither `if_revision` nor `keep_ttl`. kConflict: another key
+  /// lies where the log would continue. kUnsupported until all nodes are upgraded.
+  Result<std::string> append(std::string_view prefix, std::string_view value,
+                             const KeyWriteOptions& options = {});
 
   // -- Keys of any ranges, atomically.
 
@@ -392,7 +416,7 @@ class Keyspace {
   Status release_snapshot(std::string_view id) const;
   /// From now on the cluster keeps the changes of the span until they are acknowledged. The name
   /// matches [A-Za-z0-9][A-Za-z0-9._-]{0,63}. May be repeated after any error. kConflict: the name
-  /// has another span, or there are too many feeds.
+  /// has another span or other parts, or there are too many feeds.
   Status create_feed(std::string_view name, const KeySpan& span);
   Status create_feed(std::string_view name, const KeySpan& span,
                      const KeyFeedCreateOptions& options);
@@ -400,8 +424,9 @@ class Keyspace {
   Status delete_feed(std::string_view name);
   /// Sorted by name.
   Result<std::vector<KeyFeedStatus>> feeds() const;
-  /// Consumes a feed. Each consumer needs a feed of its own. kNotFound: there is no such feed, or
-  /// the changes since the position are no longer kept. kConflict: it has another consumer.
+  /// Consumes a feed. Each consumer needs a feed, or a part of one, of its own. kNotFound: there is
+  /// no such feed, or the changes since the position are no longer kept. kConflict: it has another
+  /// consumer.
   Result<std::unique_ptr<KeyFeed>> feed(std::string_view name, const KeyFeedOptions& options = {});
 
   // -- Ranges. The cluster splits large and busy ones by itself.

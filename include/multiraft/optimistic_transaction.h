@@ -54,6 +54,9 @@ class OptimisticTransaction {
            const CounterRules& rules = {});
   /// See Keyspace::max(). It does not read the key either.
   void max(std::string_view key, int64_t to);
+  /// See Keyspace::append(). The commit chooses the key, so the reads of this run do not see it.
+  /// All appends of a run must have the same prefix, and their keys follow the order of the calls.
+  void append(std::string_view prefix, std::string_view value, uint32_t ttl_seconds = 0);
   /// The transaction commits only while this lock is held.
   virtual void require(const KeyLock& lock) = 0;
 
@@ -68,14 +71,17 @@ struct TransactionOptions {
   /// unknown, and is cleared otherwise. The text contains the keys and values of the commit. There
   /// is none while Keyspace::now() returns 0.
   std::string* retry_text = nullptr;
+  /// The first run gets single keys and scans with Consistency::kLocal. The transaction is still
+  /// strictly serializable: these reads are always validated, and a stale one is a conflict.
+  bool local = false;
 };
 
 /// `function` may run several times and may see inconsistent reads in all but its last run, so it
 /// should have no other effects. If it returns an error, nothing is written, and the error is
 /// returned once the reads that led to it have proved consistent. Exceptions pass through at once.
 ///
-/// kConflict: a required lock is lost, or an add would cross its bound. kUnavailable: among other
-/// causes, all runs had conflicts.
+/// kConflict: a required lock is lost, an add would cross its bound, or another key blocks a log.
+/// kUnavailable: among other causes, all runs had conflicts.
 /// kInvalidArgument, kTooLarge: the message names the limit that was exceeded.
 Status run_transaction(Keyspace& keys,
                        const std::function<Status(OptimisticTransaction&)>& function,

@@ -5,12 +5,13 @@ mr_module(library
           public_types.cc key_lock.cc key_transaction.cc optimistic_transaction.cc read_set.cc
           key_events.cc key_feed.cc key_reads.cc key_snapshot.cc stream_reader.cc
           contention.cc key_positions.cc transaction_calls.cc stopped_node.cc tuple.cc
+          contested_keys.cc
   DEPS mr_node mr_security mr_keyspace mr_placement mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_client_core mr_env_posix)
 
 mr_test(library_test REBINDS_PORTS SHARDS 3
   SOURCES library_test.cc keyspace_test.cc misuse_test.cc optimistic_transaction_test.cc
-          old_cluster_test.cc
+          old_cluster_test.cc contested_keys_test.cc key_feed_test.cc
   DEPS mr_library mr_env_posix)
 
 mr_test(tuple_test SOURCES tuple_test.cc DEPS mr_library Boost::json

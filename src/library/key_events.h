@@ -15,7 +15,7 @@ namespace multiraft::library {
 
 class ResumingStream final : public KeyEventStream {
  public:
-  /// With a `checkpoint_ns`, the stream has the events of a feed.
+  /// With a `checkpoint_ns`, or after open_feed(), the stream has the events of a feed.
   ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns);
 
   // -- Call one of these, once.
@@ -28,7 +28,7 @@ class ResumingStream final : public KeyEventStream {
   Result<std::vector<KeyEvent>> next(int64_t timeout_ms) override;
 
  private:
-  bool is_feed() const { return checkpoint_ns_ != 0; }
+  bool is_feed() const { return feed_ || checkpoint_ns_ != 0; }
   Status connect();
   Status list();
   Status read(int64_t timeout_ms);

@@ -29,17 +29,39 @@ Result<T> route_patiently(const Gate& gate, StatusCode if_interrupted, const Beg
   }
 }
 
+Status check_part(const keyspace::FeedDefinition& feed, const KeyFeedOptions& options) {
+  // A consumer of the whole feed would restart it, and take the changes away from all parts.
+  if (!feed.parts.empty() && !options.part && options.access != KeyFeedAccess::kLook) {
+    return invalid("the feed has parts: set KeyFeedOptions::part");
+  }
+  if (options.part && options.idle && !options.part_checkpoints) {
+    return invalid("a part has idle events only with part_checkpoints");
+  }
+  return Status::ok();
+}
+
+Result<KeySpan> span_of_part(const keyspace::FeedDefinition& feed, keyspace::FeedPart part) {
+  const auto keys = keyspace::keys_of(feed, part);
+  if (!keys.is_ok()) return status_of_error(keys.error());
+  const auto& bounds = std::get<keyspace::FeedKeys>(keys.result);
+  return KeySpan{bounds.start, bounds.end};
+}
+
+int64_t checkpoint_ns_of(const KeyFeedOptions& options) {
+  return options.part && !options.part_checkpoints ? 0 : options.checkpoint_ms * env::kMillisecond;
+}
+
 class ConsumedFeed final : public KeyFeed {
  public:
-  ConsumedFeed(const Gate& gate, const keyspace::FeedDefinition& feed,
+  ConsumedFeed(const Gate& gate, const keyspace::FeedDefinition& feed, KeySpan span,
                const KeyFeedOptions& options)
       : gate_(gate),
         name_(feed.name),
-        span_{feed.start, feed.end},
-        access_(options.access == KeyFeedAccess::kDefault && feed.compact == true
+        span_(std::move(span)),
+        access_(options.access == KeyFeedAccess::kDefault && (feed.compact == true || options.part)
                     ? KeyFeedAccess::kExclusive
                     : options.access),
-        stream_(gate, span_, options.checkpoint_ms * env::kMillisecond) {}
+        stream_(gate, span_, checkpoint_ns_of(options)) {}
 
   Status open(const Keyspace& keys, const KeyFeedOptions& options) {
     MR_RETURN_IF_ERROR(check_position(gate_, span_, options.position));
@@ -52,7 +74,8 @@ class ConsumedFeed final : public KeyFeed {
       // Without further options, the first copy has each key only once.
       if (is_plain) return open_at_new_snapshot(keys);
     }
-    return stream_.open_feed({name_, session_.number, options.progress, options.idle},
+    return stream_.open_feed({name_, session_.number, options.progress || options.part.has_value(),
+                              options.idle, options.part},
                              options.position);
   }
 
@@ -77,8 +100,9 @@ class ConsumedFeed final : public KeyFeed {
 
  private:
   Status open_session(const KeyFeedOptions& options) {
-    const keyspace::FeedOpening opening{!options.position.empty(), options.consumer,
-                                        access_ == KeyFeedAccess::kTakeOver, random_number()};
+    keyspace::FeedOpening opening{!options.position.empty(), options.consumer,
+                                  access_ == KeyFeedAccess::kTakeOver, random_number()};
+    opening.part = options.part;
     const auto opened = route_patiently<keyspace::FeedSession>(
         gate_, kWrites, [&](keyspace::Router& router, auto done) {
           router.feeds().open(router.local_caller(), name_, opening, std::move(done));
@@ -120,6 +144,7 @@ Status Keyspace::create_feed(std::string_view name, const KeySpan& span,
   MR_RETURN_IF_ERROR(library::check_span(span));
   keyspace::FeedDefinition feed{std::string(name), span.start, span.end, ""};
   if (options.compact) feed.compact = true;
+  feed.parts = options.parts;
   const auto created = library::route<keyspace::FeedStatus>(
       gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
         router.feeds().create(router.local_caller(), feed, std::move(done));
@@ -151,6 +176,11 @@ Result<std::vector<KeyFeedStatus>> Keyspace::feeds() const {
                    each.lag_seconds,
                    feed.compact == true,
                    each.has_consumer});
+    for (uint32_t part = 0; part < each.parts.size(); ++part) {
+      Result<KeySpan> span = library::span_of_part(feed, part);
+      if (!span) return span.status();
+      all.back().parts.push_back({std::move(*span), each.parts[part].has_consumer});
+    }
   }
   return all;
 }
@@ -166,7 +196,11 @@ Result<std::unique_ptr<KeyFeed>> Keyspace::feed(std::string_view name,
         router.feeds().definition(router.local_caller(), std::string(name), std::move(done));
       });
   if (!definition) return definition.status();
-  auto consumer = std::make_unique<library::ConsumedFeed>(gate_, *definition, options);
+  MR_RETURN_IF_ERROR(library::check_part(*definition, options));
+  Result<KeySpan> span = library::span_of_part(*definition, options.part);
+  if (!span) return span.status();
+  auto consumer =
+      std::make_unique<library::ConsumedFeed>(gate_, *definition, std::move(*span), options);
   MR_RETURN_IF_ERROR(consumer->open(*this, options));
   return std::unique_ptr<KeyFeed>(std::move(consumer));
 }

@@ -1,8 +1,10 @@
 #include "library/key_transaction.h"
 
+#include "base/assert.h"
 #include "base/base64.h"
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "kv/append.h"
 
 namespace multiraft::library {
 namespace {
@@ -28,9 +30,37 @@ kv::Compare compare_of(const KeyCondition& condition) {
   return {Kind::kValue, condition.key, {}, condition.value};
 }
 
+Status check_prefixes(const std::vector<KeyOperation>& operations) {
+  for (const KeyOperation& each : operations) {
+    if (each.kind != KeyOperation::Kind::kAppend) continue;
+    if (each.key.empty() || each.key.size() > kv::kLogPrefixBytesMax) {
+      return {StatusCode::kInvalidArgument, "the prefix of an append must have 1 to " +
+                                                std::to_string(kv::kLogPrefixBytesMax) + " bytes"};
+    }
+  }
+  return Status::ok();
+}
+
+kv::Operation append_of(const KeyOperation& given, LogTails& tails) {
+  return {.kind = kv::Operation::Kind::kAppend,
+          .key = *tails.insert(kv::log_tail(given.key)).first,
+          .value = given.value,
+          .ttl_seconds = given.ttl_seconds};
+}
+
+std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given, LogTails& tails) {
+  std::vector<kv::Operation> operations;
+  for (const KeyOperation& each : given) {
+    const bool is_append = each.kind == KeyOperation::Kind::kAppend;
+    operations.push_back(is_append ? append_of(each, tails) : operation_of(each));
+  }
+  return operations;
+}
+
 }  // namespace
 
 kv::Operation operation_of(const KeyOperation& given) {
+  MR_ASSERT(given.kind != KeyOperation::Kind::kAppend);
   using Kind = kv::Operation::Kind;
   kv::Operation operation{.kind = Kind::kAdd,
                           .key = given.key,
@@ -54,18 +84,17 @@ kv::Operation operation_of(const KeyOperation& given) {
   return operation;
 }
 
-std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given) {
-  std::vector<kv::Operation> operations;
-  for (const KeyOperation& each : given) operations.push_back(operation_of(each));
-  return operations;
-}
-
-kv::Transaction transaction_of(const KeyTransaction& given) {
-  kv::Transaction transaction{
-      {}, operations_of(given.then), operations_of(given.otherwise), given.idempotency_key};
+Result<kv::Transaction> transaction_of(const KeyTransaction& given, LogTails& tails) {
+  MR_RETURN_IF_ERROR(check_prefixes(given.then));
+  MR_RETURN_IF_ERROR(check_prefixes(given.otherwise));
+  kv::Transaction transaction{{},
+                              operations_of(given.then, tails),
+                              operations_of(given.otherwise, tails),
+                              given.idempotency_key};
   for (const KeyCondition& each : given.conditions) {
     transaction.compares.push_back(compare_of(each));
   }
+  MR_RETURN_IF_ERROR(kv::check_limits(transaction));
   return transaction;
 }
 

@@ -3,10 +3,11 @@
 //
 // The text is URL-safe Base64 of: the CRC-32C of the rest (u32), the version 1 (u8), the cluster id
 // and the time of the first attempt (u64 each), and the command (docs/formats/kv.md). Programs
-// store it across upgrades.
+// store it across upgrades. The command includes the marks of contested keys, which a retry needs.
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,10 +17,13 @@
 
 namespace multiraft::library {
 
-/// Their results refer to the strings of the argument.
+/// Owns the keys by which a kv::Transaction names the logs of its appends.
+using LogTails = std::set<std::string>;
+
+/// Their results refer to the strings of the arguments. operation_of() takes no append.
 kv::Operation operation_of(const KeyOperation& given);
-std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given);
-kv::Transaction transaction_of(const KeyTransaction& given);
+/// Fails if the transaction is not within the limits.
+Result<kv::Transaction> transaction_of(const KeyTransaction& given, LogTails& tails);
 /// Lets the adds of `then` commute with others.
 void hide_sums(kv::Transaction& transaction);
 
@@ -33,7 +37,8 @@ struct SavedCommit {
 std::string encode_retry_text(const kv::Transaction& commit, uint64_t first_attempt,
                               uint64_t cluster_id);
 inline std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id) {
-  return encode_retry_text(transaction_of(commit), commit.first_attempt, cluster_id);
+  LogTails tails;
+  return encode_retry_text(*transaction_of(commit, tails), commit.first_attempt, cluster_id);
 }
 std::optional<SavedCommit> decode_retry_text(std::string_view text);
 

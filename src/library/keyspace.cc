@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/span.h"
+#include "env/posix/posix_clock.h"
 #include "keyspace/router.h"
 #include "kv/command.h"
 #include "kv/counter.h"
@@ -85,6 +86,9 @@ Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Trans
   // That this attempt was refused says nothing about the earlier ones.
   if (!answer && attempt == Attempt::kRetry) {
     return Status(StatusCode::kUnknownOutcome, answer.status().message());
+  }
+  if (answer && answer->contested && *answer->contested < transaction.then.size()) {
+    gate->contested_keys().remember(transaction.then[*answer->contested].key, env::monotonic_now());
   }
   const auto outcome = outcome_of(std::move(answer));
   if (!outcome) return outcome.status();
@@ -205,14 +209,31 @@ Status Keyspace::max(std::string_view key, int64_t to, const KeyWriteOptions& op
   return library::transact_one(*this, KeyOperation::max(std::string(key), to), options).status();
 }
 
+Result<std::string> Keyspace::append(std::string_view prefix, std::string_view value,
+                                     const KeyWriteOptions& options) {
+  if (options.if_revision || options.keep_ttl) {
+    return library::invalid(
+        "an append writes a new key, so it cannot have if_revision or keep_ttl");
+  }
+  MR_RETURN_IF_ERROR(library::check_value(value));
+  auto result = library::transact_one(
+      *this, KeyOperation::append(std::string(prefix), std::string(value)), options);
+  if (!result) return result.status();
+  return std::move(result->value);
+}
+
 Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
-  const kv::Transaction transaction = library::transaction_of(given);
   if (given.conditions.empty() && given.then.empty() && given.otherwise.empty()) {
     return library::invalid("a transaction needs a condition or an operation");
   }
-  MR_RETURN_IF_ERROR(library::check_token(transaction.token));
-  MR_RETURN_IF_ERROR(kv::check_limits(transaction));
-  return library::route_transaction(gate_, transaction, given.first_attempt,
+  MR_RETURN_IF_ERROR(library::check_token(given.idempotency_key));
+  library::LogTails tails;
+  Result<kv::Transaction> transaction = library::transaction_of(given, tails);
+  if (!transaction) return transaction.status();
+  // A program may retry with its own idempotency key at any time and on any node, and that retry
+  // would get other marks.
+  if (given.idempotency_key.empty()) library::TransactionCalls(*this).mark_contested(*transaction);
+  return library::route_transaction(gate_, *transaction, given.first_attempt,
                                     library::Attempt::kFirst);
 }
 
@@ -267,8 +288,11 @@ Status Keyspace::erase_all(const KeySpan& span, const KeyEraseOptions& options) 
 Result<std::vector<Result<KeyResult>>> Keyspace::batch(
     const std::vector<KeyOperation>& operations) {
   if (!gate_) return library::no_keyspace();
+  if (std::ranges::contains(operations, KeyOperation::Kind::kAppend, &KeyOperation::kind)) {
+    return library::invalid("a batch cannot append: use append() or transact()");
+  }
   kv::Transaction all;
-  all.then = library::operations_of(operations);
+  for (const KeyOperation& each : operations) all.then.push_back(library::operation_of(each));
   MR_RETURN_IF_ERROR(kv::check_limits(all));
   library::TtlClock clock;
   const auto answer = gate_->call<keyspace::BatchAnswer>(

@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/task.h"
+#include "library/contested_keys.h"
 #include "library/thread_access.h"
 #include "library/waiting.h"
 #include "multiraft/node_host.h"
@@ -53,6 +54,11 @@ class KeyspaceGate {
   /// Closes the node, and refuses all later work.
   void close();
 
+  /// All Keyspace objects of the node share them, so a new one is as fast as the others.
+  ContestedKeys& contested_keys() { return contested_keys_; }
+  /// Fails in a forked child, where a mutex may have been inherited in its locked state.
+  Status check_process() const { return threads_.check(); }
+
  private:
   void expect_thread_of_program();
 
@@ -61,6 +67,7 @@ class KeyspaceGate {
   node::KvNode* node_ MR_GUARDED_BY(mutex_);
   const uint32_t workers_;
   std::atomic<uint32_t> turn_{0};
+  ContestedKeys contested_keys_;
 };
 
 /// Implemented by the NodeHost that NodeHost::start() returns.

@@ -1,4 +1,4 @@
-// Runs embedded nodes with the sharded keyspace in this process.
+// The calls of Keyspace, except those for feeds, on embedded nodes.
 
 #include "multiraft/keyspace.h"
 
@@ -15,7 +15,7 @@
 #include <thread>
 
 #include "base/limits.h"
-#include "base/testing/scratch.h"
+#include "library/testing/keyspace_fixture.h"
 #include "library/testing/results.h"
 #include "multiraft/optimistic_transaction.h"
 
@@ -24,15 +24,6 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-
-bool comes_true(const std::function<bool()>& holds) {
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(60);
-  while (!holds()) {
-    if (std::chrono::steady_clock::now() > give_up) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  return true;
-}
 
 std::vector<std::string> keys_in(const Keyspace& keys, const KeySpan& span,
                                  const KeyScanOptions& options) {
@@ -57,91 +48,6 @@ std::vector<std::string> changes_of(KeyWatch& watch, size_t count) {
   std::sort(seen.begin(), seen.end());
   return seen;
 }
-
-/// The events up to the first one of the kind `last` for which `is_enough` holds.
-std::vector<KeyEvent> events_until(
-    KeyEventStream& stream, KeyEvent::Kind last,
-    const std::function<bool(const std::vector<KeyEvent>&)>& is_enough = nullptr) {
-  std::vector<KeyEvent> seen;
-  EXPECT_TRUE(comes_true([&] {
-    for (KeyEvent& event : value_of(stream.next(100))) {
-      seen.push_back(std::move(event));
-      if (seen.back().kind == last && (!is_enough || is_enough(seen))) return true;
-    }
-    return false;
-  }));
-  return seen;
-}
-
-/// The changes among the events, like changes_of(), but in their order.
-std::vector<std::string> changes_in(const std::vector<KeyEvent>& events) {
-  std::vector<std::string> changes;
-  for (const KeyEvent& event : events) {
-    if (event.kind == KeyEvent::Kind::kPut) changes.push_back(event.key + "=" + event.value);
-    if (event.kind == KeyEvent::Kind::kErase) changes.push_back(event.key + " erased");
-  }
-  return changes;
-}
-
-auto has_changes(size_t count) {
-  return
-      [count](const std::vector<KeyEvent>& events) { return changes_in(events).size() >= count; };
-}
-
-class KeyspaceTest : public ::testing::Test {
- protected:
-  KeyspaceTest() : directory_(scratch_directory() / "keyspace_test_XXXXXX") {
-    EXPECT_NE(mkdtemp(directory_.data()), nullptr);
-  }
-  ~KeyspaceTest() override {
-    for (auto& node : nodes_) node.reset();
-    std::filesystem::remove_all(directory_);
-  }
-
-  Options options(uint64_t id) const {
-    Options options{.id = NodeId(id), .state_dir = directory_ + "/" + std::to_string(id)};
-    options.keyspace.emplace();
-    options.log_segment_bytes = 13 << 20;
-    for (const auto& node : nodes_) {
-      if (node) options.join.push_back(node->address());
-    }
-    return options;
-  }
-  Keyspace start(Options options) {
-    std::unique_ptr<NodeHost>& node = nodes_.at(options.id.value - 1);
-    node = value_of(NodeHost::start(std::move(options)));
-    EXPECT_TRUE(node->wait_ready());
-    return Keyspace(*node);
-  }
-  Keyspace start_in_memory(uint64_t id) {
-    Options in_memory = options(id);
-    in_memory.state_dir.clear();
-    in_memory.log_in_memory = true;
-    in_memory.workers = 2;
-    return start(std::move(in_memory));
-  }
-  /// Starts three nodes that have the ranges up to "g", up to "p" and the rest, and returns a
-  /// fourth one that has none.
-  Keyspace start_with_outsider() {
-    Keyspace first = start_in_memory(1);
-    start_in_memory(2);
-    start_in_memory(3);
-    const GroupId range = value_of(first.ranges()).front().group;
-    EXPECT_TRUE(comes_true([&] {
-      const auto status = nodes_[0]->group_status(range);
-      return status && std::ranges::count(status->members, true, &GroupMember::voter) == 3;
-    }));
-    for (const char* border : {"g", "p"}) {
-      EXPECT_TRUE(comes_true([&] { return first.split(border).is_ok(); }));
-    }
-    Keyspace outsider = start_in_memory(4);
-    EXPECT_THAT(nodes_[3]->groups(), ElementsAre(GroupId(1)));
-    return outsider;
-  }
-
-  std::string directory_;
-  std::array<std::unique_ptr<NodeHost>, 4> nodes_;
-};
 
 TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesSingleKeysAndTransactions) {
   Keyspace keys = start_with_outsider();
@@ -279,182 +185,28 @@ TEST_F(KeyspaceTest, SnapshotsThatAreDestroyed_MakeRoomForOthers) {
   EXPECT_TRUE(keys.snapshot());
 }
 
-TEST_F(KeyspaceTest, Feed_HasTheExactTotalAtEachCheckpoint_WhileTransfersRun) {
+TEST_F(KeyspaceTest, AppendsAndLocalTransactions_WorkOnANodeWithoutReplicas) {
   Keyspace keys = start_with_outsider();
-  for (const char* key : {"a", "h", "x"}) value_of(keys.put(key, "100"));
-  ASSERT_TRUE(keys.create_feed("bank", {}));
-  std::atomic<bool> is_done = false;
-  std::thread transfers([&] {
-    while (!is_done) {
-      (void)keys.transact({.then = {KeyOperation::add("a", -3), KeyOperation::add("h", 1),
-                                    KeyOperation::add("x", 2)}});
-    }
-  });
-  std::map<std::string, int> stored;
-  KeyWatchPosition position;
-  // Each consumer ends like one that is killed, and the next one runs on another node.
-  for (const std::unique_ptr<NodeHost>& node : nodes_) {
-    std::unique_ptr<KeyFeed> feed;
-    EXPECT_TRUE(comes_true([&] {
-      auto opened = Keyspace(*node).feed("bank", {position, 100});
-      if (opened) feed = std::move(*opened);
-      return opened.is_ok();
+  value_of(keys.put("a", "0"));
+  const auto count = [](OptimisticTransaction& txn) -> Status {
+    const auto item = txn.get("a");
+    if (!item) return item.status();
+    const std::string next = std::to_string(*item ? std::stoi((*item)->value) + 1 : 0);
+    txn.put("a", next);
+    txn.append("q/", next);
+    return Status::ok();
+  };
+  std::vector<std::future<void>> writers;
+  for (int i = 0; i < 3; ++i) {
+    writers.push_back(std::async(std::launch::async, [&] {
+      for (int j = 0; j < 3; ++j) EXPECT_TRUE(run_transaction(keys, count, {.local = true}));
     }));
-    if (!feed) break;
-    for (const KeyEvent& event : events_until(*feed, KeyEvent::Kind::kCheckpoint, has_changes(3))) {
-      if (event.kind == KeyEvent::Kind::kCheckpoint) {
-        EXPECT_EQ(stored["a"] + stored["h"] + stored["x"], 300);
-        position = event.position;
-        continue;
-      }
-      if (event.key == "h" && !position.empty()) {
-        EXPECT_EQ(std::stoi(event.value), stored["h"] + 1);
-      }
-      stored[event.key] = std::stoi(event.value);
-    }
-    EXPECT_TRUE(comes_true([&] { return feed->ack(position).is_ok(); }));
   }
-  is_done = true;
-  transfers.join();
-}
-
-TEST_F(KeyspaceTest, Feed_KeepsItsChangesAcrossARestart_UntilItIsDeleted) {
-  Keyspace keys = start(options(1));
-  value_of(keys.put("job/1", "listed"));
-  const KeySpan jobs = KeySpan::with_prefix("job/");
-  ASSERT_TRUE(keys.create_feed("jobs", jobs));
-  EXPECT_TRUE(keys.create_feed("jobs", jobs));
-  EXPECT_EQ(keys.create_feed("jobs", {}).code(), StatusCode::kConflict);
-  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("jobs"));
-  const std::vector<KeyEvent> listing = events_until(*feed, KeyEvent::Kind::kCheckpoint);
-  ASSERT_THAT(changes_in(listing), ElementsAre("job/1=listed"));
-  const KeyWatchPosition position = listing.back().position;
-  ASSERT_TRUE(feed->ack(position));
-  EXPECT_EQ(feed->ack({{"other", 1}}).code(), StatusCode::kInvalidArgument);
-
-  // The very first change after a position is the one that a catch-up has lost in cockroach#91116.
-  value_of(keys.put("job/1", "first", {.ttl_seconds = 3'600}));
-  value_of(keys.erase("job/1"));
-  value_of(keys.put("other", "v"));
-  nodes_[0].reset();
-  EXPECT_EQ(feed->next(INT64_MAX).status().code(), StatusCode::kCancelled);
-  keys = start(options(1));
-  feed = value_of(keys.feed("jobs", {position, 100}));
-  const std::vector<KeyEvent> later = events_until(*feed, KeyEvent::Kind::kCheckpoint);
-  ASSERT_THAT(changes_in(later), ElementsAre("job/1=first", "job/1 erased"));
-  EXPECT_GT(later.front().ttl_seconds.value_or(0), 3'000U);
-
-  const std::vector<KeyFeedStatus> all = value_of(keys.feeds());
-  ASSERT_EQ(all.size(), 1U);
-  EXPECT_EQ(all[0].name, "jobs");
-  EXPECT_EQ(all[0].span.end, jobs.end);
-  EXPECT_FALSE(all[0].is_lost);
-  ASSERT_TRUE(keys.delete_feed("jobs"));
-  EXPECT_EQ(feed->ack(position).code(), StatusCode::kNotFound);
-  EXPECT_EQ(keys.feed("jobs").status().code(), StatusCode::kNotFound);
-  EXPECT_EQ(keys.delete_feed("jobs").code(), StatusCode::kNotFound);
-}
-
-TEST_F(KeyspaceTest, CompactFeed_HasTheNewestValues_AndErasedSpans) {
-  using Kind = KeyEvent::Kind;
-  Keyspace keys = start(options(1));
-  std::vector<KeyOperation> puts;
-  for (int i = 0; i < 500; ++i) puts.push_back(KeyOperation::put("log/" + std::to_string(i), "v"));
-  value_of(keys.batch(puts));
-  ASSERT_TRUE(keys.create_feed("copy", {}, {.compact = true}));
-  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("copy"));
-  const std::vector<KeyEvent> copy = events_until(*feed, Kind::kCheckpoint);
-  ASSERT_EQ(copy.size(), 501U);
-  const KeyFeedOptions resumed{copy.back().position, 100, feed->consumer(), {}, false, true};
-  ASSERT_TRUE(feed->ack(resumed.position));
-  ASSERT_TRUE(keys.erase_all(KeySpan::with_prefix("log/")));
-  for (const char* value : {"old", "new"}) value_of(keys.put("log/1", value));
-  nodes_[0].reset();
-  // The registry may have no leader yet.
-  nodes_[0] = value_of(NodeHost::start(options(1)));
-  keys = Keyspace(*nodes_[0]);
-
-  feed = value_of(keys.feed("copy", resumed));
-  const std::vector<KeyEvent> later = events_until(*feed, Kind::kIdle);
-  const auto& [kind, key, value, revision, ttl_seconds, position, time_ms] = later.front();
-  EXPECT_EQ(kind, Kind::kEraseSpan);
-  EXPECT_EQ(key + " " + later.front().end, "log/ log0");
-  EXPECT_THAT(changes_in(later), ElementsAre("log/1=new"));
-  const KeyFeedStatus status = value_of(keys.feeds()).at(0);
-  const auto [name, span, is_lost, history_bytes, lag_seconds] = status;
-  EXPECT_EQ(name, "copy");
-  EXPECT_TRUE(status.is_compact && status.has_consumer);
-}
-
-TEST_F(KeyspaceTest, Feed_HasOneExclusiveConsumer_UntilAnotherTakesOver) {
-  using Kind = KeyEvent::Kind;
-  Keyspace keys = start_in_memory(1);
-  ASSERT_TRUE(keys.create_feed("f", {}));
-  const auto open = [&](KeyFeedAccess access) { return keys.feed("f", {.access = access}); };
-  const std::unique_ptr<KeyFeed> first = value_of(open(KeyFeedAccess::kExclusive));
-  const KeyWatchPosition position = events_until(*first, Kind::kCheckpoint).back().position;
-  ASSERT_TRUE(first->ack(position));
-  EXPECT_EQ(open(KeyFeedAccess::kExclusive).status().code(), StatusCode::kConflict);
-  const std::unique_ptr<KeyFeed> looking = value_of(open(KeyFeedAccess::kLook));
-  EXPECT_EQ(looking->ack(events_until(*looking, Kind::kCheckpoint).back().position).code(),
-            StatusCode::kInvalidArgument);
-  EXPECT_EQ(value_of(open(KeyFeedAccess::kDefault))->ack(position).code(), StatusCode::kConflict);
-  EXPECT_TRUE(first->ack(position));
-
-  const std::unique_ptr<KeyFeed> second = value_of(open(KeyFeedAccess::kTakeOver));
-  EXPECT_NE(second->consumer(), first->consumer());
-  EXPECT_EQ(first->ack(position).code(), StatusCode::kConflict);
-  EXPECT_TRUE(
-      comes_true([&] { return first->next(100).status().code() == StatusCode::kConflict; }));
-  const KeyFeedOptions former{position, 100, first->consumer(), KeyFeedAccess::kExclusive};
-  EXPECT_EQ(keys.feed("f", former).status().code(), StatusCode::kConflict);
-}
-
-TEST_F(KeyspaceTest, TwoConsumers_AfterOneHasAcknowledged_TheOtherSkipsNoChange) {
-  using Kind = KeyEvent::Kind;
-  Keyspace keys = start(options(1));
-  ASSERT_TRUE(keys.create_feed("f", {}));
-  const auto fast = value_of(keys.feed("f", {.checkpoint_ms = 100}));
-  auto slow = value_of(keys.feed("f"));
-  const KeyWatchPosition stored = events_until(*slow, Kind::kCheckpoint).back().position;
-  ASSERT_TRUE(slow->ack(stored));
-  value_of(keys.put("a", "1"));
-  ASSERT_TRUE(fast->ack(events_until(*fast, Kind::kCheckpoint, has_changes(1)).back().position));
-  value_of(keys.put("a", "2"));
-  nodes_[0].reset();
-
-  // The node has the first change only if it has replayed its log.
-  keys = start(options(1));
-  auto resumed = keys.feed("f", {stored, 100});
-  ASSERT_TRUE(comes_true([&] {
-    if (resumed.status().code() != StatusCode::kUnavailable) return true;
-    resumed = keys.feed("f", {stored, 100});
-    return false;
-  }));
-  if (resumed) {
-    EXPECT_THAT(changes_in(events_until(**resumed, Kind::kCheckpoint)), ElementsAre("a=1", "a=2"));
-  } else {
-    EXPECT_EQ(resumed.status().code(), StatusCode::kNotFound) << resumed.status().to_string();
-  }
-}
-
-TEST_F(KeyspaceTest, FirstCopy_ContinuesAtItsProgress) {
-  constexpr size_t kLargeKeys = 40;
-  Keyspace keys = start_in_memory(1);
-  for (size_t i = 0; i < kLargeKeys; ++i) {
-    value_of(keys.put(std::to_string(i), std::string(100 * limits::kKiB, 'v')));
-  }
-  ASSERT_TRUE(keys.create_feed("f", {}));
-  KeyFeedOptions stored{.access = KeyFeedAccess::kExclusive, .progress = true};
-  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("f", stored));
-  const std::vector<KeyEvent> part = events_until(*feed, KeyEvent::Kind::kProgress, has_changes(1));
-  ASSERT_LT(changes_in(part).size(), kLargeKeys);
-  stored.position = part.back().position;
-  stored.consumer = feed->consumer();
-  ASSERT_TRUE(feed->ack(stored.position));
-  feed = value_of(keys.feed("f", stored));
-  const std::vector<KeyEvent> rest = events_until(*feed, KeyEvent::Kind::kCheckpoint);
-  EXPECT_EQ(changes_in(part).size() + changes_in(rest).size(), kLargeKeys);
+  writers.clear();
+  std::string order;
+  const KeyPage log = value_of(keys.scan(KeySpan::with_prefix("q/")));
+  for (const KeyValue& entry : log.items) order += entry.value;
+  EXPECT_EQ(order, "123456789");
 }
 
 TEST_F(KeyspaceTest, WatchOfEvents_SaysWhereItIs) {

@@ -30,7 +30,7 @@ MATCHER(Succeeds, "") {
 }
 
 /// Adds numbers; answers with the sum.
-class Counter final : public MemoryStateMachine {
+class Adder final : public MemoryStateMachine {
  public:
   ApplyResult apply(const Command& command) override {
     uint64_t number = 0;
@@ -48,7 +48,7 @@ class Counter final : public MemoryStateMachine {
   uint64_t sum = 0;
 };
 
-uint64_t sum_of(const Counter& counter) { return counter.sum; }
+uint64_t sum_of(const Adder& counter) { return counter.sum; }
 
 /// Records all events.
 class Ears final : public Listener {
@@ -107,7 +107,7 @@ class LibraryTest : public ::testing::Test {
 
   Options options(uint64_t id) {
     Options options{.id = NodeId(id), .state_dir = folder(id)};
-    options.state_machines = in_memory<Counter>();
+    options.state_machines = in_memory<Adder>();
     options.log_segment_bytes = 13 << 20;
     options.gossip_keys = {std::string(64, 'a')};
     for (const Member& member : members_) {
@@ -156,7 +156,7 @@ class LibraryTest : public ::testing::Test {
   }
   bool reads(uint64_t id, uint64_t expected, GroupId group = kGroup) {
     return eventually([&] {
-      const auto sum = host(id).read<Counter>(group, Consistency::kLinearizable, sum_of);
+      const auto sum = host(id).read<Adder>(group, Consistency::kLinearizable, sum_of);
       return sum && *sum == expected;
     });
   }
@@ -201,7 +201,7 @@ TEST_F(LibraryTest, OneNode_AppliesCommands_AndAnswersWithTheirResults) {
   EXPECT_EQ(host.propose(kGroup, "x").result.code, 1u);
   for (const Consistency consistency :
        {Consistency::kLinearizable, Consistency::kLease, Consistency::kLocal}) {
-    EXPECT_EQ(*host.read<Counter>(kGroup, consistency, sum_of), 42u);
+    EXPECT_EQ(*host.read<Adder>(kGroup, consistency, sum_of), 42u);
   }
   EXPECT_THAT(host.groups(), ElementsAre(kGroup));
 }
@@ -226,7 +226,7 @@ TEST_F(LibraryTest, State_SurvivesRestarts_FromTheLogAndFromWhatWasSaved) {
   EXPECT_EQ(second.group_status(kGroup)->first_index, *saved + 1);
   propose(second, kGroup, "1");
   stop(1);
-  EXPECT_EQ(*start(1).read<Counter>(kGroup, Consistency::kLinearizable, sum_of), 42u);
+  EXPECT_EQ(*start(1).read<Adder>(kGroup, Consistency::kLinearizable, sum_of), 42u);
 }
 
 TEST_F(LibraryTest, ThreeNodes_GoOnWithoutTheirLeader) {
@@ -253,7 +253,7 @@ TEST_F(LibraryTest, ThreeNodes_GoOnWithoutTheirLeader) {
     return leader == NodeId(2) || leader == NodeId(3);
   }));
   EXPECT_EQ(propose(host(2), kGroup, "6").outcome, Outcome::kApplied);
-  EXPECT_EQ(*host(3).read<Counter>(kGroup, Consistency::kLinearizable, sum_of), 11u);
+  EXPECT_EQ(*host(3).read<Adder>(kGroup, Consistency::kLinearizable, sum_of), 11u);
 }
 
 TEST_F(LibraryTest, Groups_ComeAndGo_AndChangeTheirMembers) {
@@ -266,7 +266,7 @@ TEST_F(LibraryTest, Groups_ComeAndGo_AndChangeTheirMembers) {
   ASSERT_TRUE(host(1).take_snapshot(kOther));  // The new member now needs a snapshot.
   ASSERT_THAT(host(1).set_member(kOther, {NodeId(3), false}), Succeeds());
   EXPECT_TRUE(eventually([&] {
-    const auto sum = host(3).read<Counter>(kOther, Consistency::kLinearizable, sum_of);
+    const auto sum = host(3).read<Adder>(kOther, Consistency::kLinearizable, sum_of);
     return sum && *sum == 3;
   })) << "the learner has received the snapshot";
   EXPECT_EQ(host(3).group_status(kOther)->role, Role::kLearner);

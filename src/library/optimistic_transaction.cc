@@ -85,8 +85,12 @@ Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
 class Run final : public OptimisticTransaction {
  public:
   /// `asked` is what has led to `known`.
-  Run(Keyspace& keys, keyspace::RefreshRequest asked, Refreshed known)
-      : keys_(keys), calls_(keys), asked_(std::move(asked)), known_(std::move(known)) {}
+  Run(Keyspace& keys, Consistency consistency, keyspace::RefreshRequest asked, Refreshed known)
+      : keys_(keys),
+        calls_(keys),
+        consistency_(consistency),
+        asked_(std::move(asked)),
+        known_(std::move(known)) {}
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
   ~Run() override {
@@ -140,27 +144,34 @@ class Run final : public OptimisticTransaction {
   std::optional<Status> finish(Status status, std::string* retry_text,
                                const BeforeCommit& before_commit) {
     usage_.spans = reads_.spans();
-    usage_.writes = status && !writes_.empty();
+    const bool has_writes = !writes_.empty() || !appends_.empty();
+    usage_.writes = status && has_writes;
     if (reads_.is_stale()) return std::nullopt;
     const bool is_one_read = has_used_known_ ? known_.is_consistent && requests_ == 0
                                              : requests_ == 1 && reads_.spans().empty();
-    if (is_one_read && status && writes_.empty() && locks_.empty()) return status;
+    if (is_one_read && !is_local() && status && !has_writes && locks_.empty()) return status;
     KeyTransaction commit{reads_.conditions()};
     commit.conditions.insert(commit.conditions.end(), locks_.begin(), locks_.end());
-    if (commit.conditions.size() > limits::kTransactionItemsMax) return too_many_items();
+    if (commit.conditions.size() > limits::kTransactionItemsMax) {
+      note_refusal(too_many_items());
+      return too_many_items();
+    }
     if (status) status = add_writes(commit);
     // The error may come from reads that never held at the same time, so they are still compared.
     if (!status) commit.then.clear();
     if (commit.conditions.empty() && commit.then.empty()) return status;
 
     const auto result =
-        commit.then.empty() ? keys_.transact(commit) : send(commit, retry_text, before_commit);
+        commit.then.empty() ? validate(commit) : send(commit, retry_text, before_commit);
     if (!result) return result.status();
     if (result->succeeded) return status;
     if (Status held = check_locks(); !held) return held;
     return std::nullopt;
   }
 
+  /// True if finish() has returned an error that may only be due to a stale local read, for example
+  /// one that has led the function to too many keys. Nothing was written.
+  bool may_be_misled() const { return may_be_misled_; }
   Usage take_usage() { return std::move(usage_); }
   /// How long it has waited for the cluster.
   int64_t waited_ms() const { return waited_ms_; }
@@ -174,7 +185,17 @@ class Run final : public OptimisticTransaction {
     return result;
   }
 
+  bool is_local() const { return consistency_ == Consistency::kLocal; }
+
+  /// `status` has ended the run before its reads were compared.
+  void note_refusal(const Status& status) {
+    may_be_misled_ = is_local() && (status.code() == StatusCode::kInvalidArgument ||
+                                    status.code() == StatusCode::kTooLarge);
+  }
+
   void write(KeyOperation operation) override {
+    // An append is not part of the usage, because reserving the log would make its writers queue.
+    if (operation.kind == Kind::kAppend) return appends_.push_back(std::move(operation));
     Usage::Key& use = usage_.keys[operation.key];
     (changes_counter(operation) ? use.is_added_to : use.is_written) = true;
     std::vector<KeyOperation>& own = writes_[operation.key];
@@ -232,10 +253,20 @@ class Run final : public OptimisticTransaction {
     }
     if (keys.empty()) return check_reads();
     ++requests_;
-    auto items = timed([&] { return keys_.get_many(keys); });
+    auto items = timed([&] { return read_keys(keys); });
     if (!items) return items.status();
     for (size_t i = 0; i < keys.size(); ++i) reads_.add_key(keys[i], std::move((*items)[i]));
     return check_reads();
+  }
+
+  /// Only a transaction can read several keys with one request, and it is always linearizable.
+  Result<std::vector<Item>> read_keys(const std::vector<std::string>& keys) const {
+    if (!is_local() || keys.size() > 1) return keys_.get_many(keys);
+    Result<Item> item = keys_.get(keys.front(), consistency_);
+    if (!item) return item.status();
+    std::vector<Item> items;
+    items.push_back(std::move(*item));
+    return items;
   }
 
   Result<KeyPage> fetch_page(const KeySpan& span, const KeyScanOptions& options) {
@@ -256,7 +287,7 @@ class Run final : public OptimisticTransaction {
     for (const auto& [key, own] : writes_in(rest))
       erased += own.back().kind == Kind::kErase ? 1 : 0;
     auto page = fetch_page(rest, {std::min(wanted + erased, limits::kTransactionItemsMax),
-                                  options.reverse, options.keys_only});
+                                  options.reverse, options.keys_only, consistency_});
     if (!page) return page.status();
     KeySpan read = rest;
     if (const std::optional<KeySpan>& unread = page->rest) {
@@ -307,10 +338,18 @@ class Run final : public OptimisticTransaction {
       if (reads_.knows(key) && !reads_.item(key)) own.front().keep_ttl = false;
       std::ranges::move(own, std::back_inserter(commit.then));
     }
+    std::ranges::move(appends_, std::back_inserter(commit.then));
     if (commit.conditions.size() + commit.then.size() > limits::kTransactionItemsMax) {
       return too_many_items();
     }
-    return kv::check_limits(transaction_of(commit));
+    LogTails tails;
+    return transaction_of(commit, tails).status();
+  }
+
+  Result<KeyTransactionResult> validate(const KeyTransaction& comparisons) {
+    auto result = keys_.transact(comparisons);
+    note_refusal(result.status());
+    return result;
   }
 
   Result<KeyTransactionResult> send(KeyTransaction& given, std::string* retry_text,
@@ -318,8 +357,11 @@ class Run final : public OptimisticTransaction {
     const auto cluster = calls_.facts();
     if (!cluster) return cluster.status();
     given.idempotency_key = random_id();
-    kv::Transaction commit = transaction_of(given);
+    LogTails tails;
+    kv::Transaction commit = *transaction_of(given, tails);  // add_writes() has checked it.
     hide_sums(commit);
+    // The marks come before the retry text, which passes them on to every later attempt.
+    calls_.mark_contested(commit);
     if (before_commit) {
       if (cluster->now == 0) {
         return Status(StatusCode::kUnsupported, "a retry text needs all nodes to be upgraded");
@@ -328,6 +370,7 @@ class Run final : public OptimisticTransaction {
     }
     const uint64_t reservation = known_.is_reserved ? asked_.reservation->id : 0;
     auto result = timed([&] { return calls_.commit(commit, cluster->now, reservation); });
+    note_refusal(result.status());
     if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && cluster->now != 0) {
       *retry_text = encode_retry_text(commit, cluster->now, cluster->id);
     }
@@ -339,20 +382,24 @@ class Run final : public OptimisticTransaction {
     if (locks_.empty()) return Status::ok();
     const auto result = keys_.transact({locks_});
     if (!result || result->succeeded) return result.status();
+    may_be_misled_ = is_local();
     return {StatusCode::kConflict,
             "a lock that the transaction requires is no longer held; nothing was changed"};
   }
 
   Keyspace& keys_;
   const TransactionCalls calls_;
+  const Consistency consistency_;
   const keyspace::RefreshRequest asked_;
   Refreshed known_;  ///< Its `is_reserved` is cleared when the commit has ended the reservation.
   bool has_used_known_ = false;
+  bool may_be_misled_ = false;
   size_t requests_ = 0;
   int64_t waited_ms_ = 0;
   Usage usage_;
   ReadSet reads_;
   std::map<std::string, std::vector<KeyOperation>> writes_;  ///< In order; never an empty list.
+  std::vector<KeyOperation> appends_;
   std::vector<KeyCondition> locks_;
 };
 
@@ -389,6 +436,13 @@ void OptimisticTransaction::max(std::string_view key, int64_t to) {
   write(KeyOperation::max(std::string(key), to));
 }
 
+void OptimisticTransaction::append(std::string_view prefix, std::string_view value,
+                                   uint32_t ttl_seconds) {
+  KeyOperation append = KeyOperation::append(std::string(prefix), std::string(value));
+  append.ttl_seconds = ttl_seconds;
+  write(std::move(append));
+}
+
 Status run_transaction(Keyspace& keys, const library::Function& function,
                        const TransactionOptions& options) {
   return run_transaction(keys, function, nullptr, options);
@@ -403,14 +457,16 @@ Status run_transaction(Keyspace& keys, const library::Function& function,
   library::Contention contention;
   std::optional<keyspace::RefreshRequest> asked;
   library::Refreshed known;
+  Consistency consistency = options.local ? Consistency::kLocal : Consistency::kLinearizable;
   for (;;) {
     {
       const int64_t began_ms = timer.passed_ms();
-      library::Run run(keys, std::move(asked).value_or(keyspace::RefreshRequest()),
+      library::Run run(keys, std::exchange(consistency, Consistency::kLinearizable),
+                       std::exchange(asked, {}).value_or(keyspace::RefreshRequest()),
                        std::exchange(known, {}));
-      if (auto status = run.finish(function(run), options.retry_text, before_commit)) {
-        return std::move(*status);
-      }
+      auto status = run.finish(function(run), options.retry_text, before_commit);
+      if (run.may_be_misled()) continue;
+      if (status) return std::move(*status);
       const int64_t age_ms = timer.passed_ms();
       asked = contention.after(run.take_usage(), age_ms - began_ms - run.waited_ms(), age_ms);
     }

@@ -9,8 +9,11 @@
 #include <future>
 
 #include "base/limits.h"
+#include "keyspace/router.h"
+#include "kv/append.h"
 #include "library/calling_thread.h"
 #include "library/key_transaction.h"
+#include "library/keyspace_gate.h"
 #include "library/testing/results.h"
 
 namespace multiraft {
@@ -366,6 +369,138 @@ TEST_F(TransactionTest, Retry_ReturnsTheFirstResult) {
 
   node_.reset();
   EXPECT_EQ(keys_.retry(text).status().code(), StatusCode::kUnknownOutcome);
+}
+
+TEST_F(TransactionTest, Append_ReturnsRisingKeys_AndItsRetryTheSameKey) {
+  const KeyWriteOptions once{
+      .ttl_seconds = kHour, .idempotency_key = "once", .first_attempt = value_of(keys_.now())};
+  const std::string first = value_of(keys_.append("log/", "1", once));
+  EXPECT_THAT(first, MatchesRegex("log/[0-9a-f]{16}0000"));
+  EXPECT_THAT(item_of(keys_.get(first)).ttl_seconds, within_the_hour());
+  ASSERT_TRUE(keys_.split(first));
+  const std::string second = value_of(keys_.append("log/", "2"));
+  EXPECT_LT(first, second);
+  EXPECT_EQ(value_of(keys_.append("log/", "1", once)), first);
+
+  const auto both = value_of(
+      keys_.transact({.then = {KeyOperation::append("log/", "3"), KeyOperation::put("z", "1"),
+                               KeyOperation::append("log/", "4")}}));
+  const KeyResult& last = both.results.at(2);
+  EXPECT_EQ(item_of(keys_.get(last.value)).revision, last.revision);
+  EXPECT_EQ(text_of(value_of(keys_.scan(KeySpan::with_prefix("log/"))).items),
+            first + "1 " + second + "2 " + both.results[0].value + "3 " + last.value + "4 ");
+}
+
+TEST_F(TransactionTest, Append_RefusesWhatItCannotDo) {
+  const KeyOperation entry = KeyOperation::append("log/", "v");
+  for (const Status& refused : {
+           keys_.append("", "v").status(),
+           keys_.append(std::string(kv::kLogPrefixBytesMax + 1, 'l'), "v").status(),
+           keys_.append("log/", "v", {.if_revision = 0}).status(),
+           keys_.append("log/", "v", {.keep_ttl = true}).status(),
+           keys_.batch({entry}).status(),
+           keys_.transact({.then = {entry, KeyOperation::append("other/", "v")}}).status(),
+           keys_.transact({.otherwise = {KeyOperation::append("", "v")}}).status(),
+       }) {
+    EXPECT_EQ(refused.code(), StatusCode::kInvalidArgument) << refused.to_string();
+  }
+  EXPECT_EQ(value_of(keys_.count({})), 4U);
+  EXPECT_TRUE(keys_.append(std::string(kv::kLogPrefixBytesMax, 'l'), "v"));
+}
+
+TEST_F(TransactionTest, Append_IsWrittenOnceByTheRunThatCommits_WhichDoesNotSeeIt) {
+  const KeySpan log = KeySpan::with_prefix("log/");
+  int runs = 0;
+  std::string text;
+  const auto function = [&](Txn& txn) {
+    const std::string read = item_of(txn.get("p")).value;
+    txn.append("log/", "first of " + read);
+    txn.append("log/", "second of " + read, kHour);
+    EXPECT_EQ(text_of(txn.scan(log)), "");
+    return ++runs == 1 ? keys_.put("p", "2").status() : Status::ok();
+  };
+  const auto store = [&](std::string_view retry_text) {
+    text = retry_text;
+    return Status::ok();
+  };
+  ASSERT_TRUE(run_transaction(keys_, function, store, {}));
+  EXPECT_EQ(runs, 2);
+  const KeyTransactionResult retried = value_of(keys_.retry(text));
+  const std::vector<KeyValue> entries = value_of(keys_.scan(log)).items;
+  ASSERT_EQ(entries.size(), 2U);
+  EXPECT_EQ(entries[0].value, "first of 2");
+  EXPECT_THAT(entries[1].ttl_seconds, within_the_hour());
+  EXPECT_EQ(retried.results.at(1).value, entries[1].key);
+}
+
+TEST_F(TransactionTest, BlockedLog_EndsTheTransactionWithoutAnotherRun) {
+  ASSERT_TRUE(keys_.put("log/00ff", "1"));
+  EXPECT_EQ(keys_.append("log/", "v").status().code(), StatusCode::kConflict);
+  int runs = 0;
+  const auto function = [&](Txn& txn) {
+    ++runs;
+    txn.put("z", item_of(txn.get("p")).value);
+    txn.append("log/", "v");
+    return Status::ok();
+  };
+  EXPECT_EQ(run_transaction(keys_, function, {.local = true}).code(), StatusCode::kConflict);
+  EXPECT_EQ(runs, 1);
+  EXPECT_FALSE(value_of(keys_.get("z")));
+}
+
+TEST_F(TransactionTest, LocalRun_IsValidatedEvenAfterOneRead) {
+  for (const bool local : {false, true}) {
+    int runs = 0;
+    const auto function = [&](Txn& txn) {
+      MR_RETURN_IF_ERROR(txn.get("p").status());
+      return ++runs == 1 ? keys_.put("p", "2").status() : Status::ok();
+    };
+    EXPECT_TRUE(run_transaction(keys_, function, {.local = local}));
+    EXPECT_EQ(runs, local ? 2 : 1);
+  }
+}
+
+TEST_F(TransactionTest, LocalRun_ThatExceedsALimit_IsFollowedByOneOrdinaryRun) {
+  for (const int runs_with_excess : {1, 2}) {
+    int runs = 0;
+    const auto function = [&](Txn& txn) {
+      const size_t reads = ++runs <= runs_with_excess ? limits::kTransactionItemsMax + 1 : 1;
+      for (size_t i = 0; i < reads; ++i) MR_RETURN_IF_ERROR(txn.get(std::to_string(i)).status());
+      return Status::ok();
+    };
+    EXPECT_EQ(run_transaction(keys_, function, {.local = true}).code(),
+              runs_with_excess == 1 ? StatusCode::kOk : StatusCode::kInvalidArgument);
+    EXPECT_EQ(runs, 2);
+  }
+}
+
+TEST_F(TransactionTest, ContestedKey_NeverMakesARetryApplyAgain) {
+  library::ContestedKeys& contested =
+      dynamic_cast<library::HasKeyspace&>(*node_).keyspace_gate()->contested_keys();
+  const KeyTransaction own{.then = {KeyOperation::add("a", 1), KeyOperation::add("z", 1)},
+                           .idempotency_key = "own",
+                           .first_attempt = value_of(keys_.now())};
+  ASSERT_TRUE(keys_.transact(own));
+  contested.remember("z", env::monotonic_now());
+  ASSERT_TRUE(keys_.transact(own));
+  EXPECT_EQ(item_of(keys_.get("z")).value, "1");
+
+  std::string text;
+  const auto function = [](Txn& txn) {
+    txn.add("a", 1);
+    txn.put("z", "marked");
+    return Status::ok();
+  };
+  const auto store = [&](std::string_view retry_text) {
+    text = retry_text;
+    return Status::ok();
+  };
+  ASSERT_TRUE(run_transaction(keys_, function, store, {}));
+  const keyspace::ClientCommand commit(library::decode_retry_text(text)->command);
+  EXPECT_TRUE(commit.view()->transaction.then.at(1).is_contested);
+  contested.remember("a", env::monotonic_now());
+  EXPECT_TRUE(value_of(keys_.retry(text)).succeeded);
+  EXPECT_EQ(item_of(keys_.get("a")).value, "2");
 }
 
 TEST(PublicStructs, StructuredBindingsOfEarlierReleases_StillWork) {

@@ -147,13 +147,16 @@ Result<KeyWatchPosition> StreamReader::open_on_worker(const KeySpan& span,
                                                       int64_t checkpoint_ns,
                                                       const std::optional<FeedSource>& feed) {
   if (feed) {
-    return gate_->call<KeyWatchPosition>(
-        worker_, kReads, [&](node::KvNode& node, uint32_t worker, auto done) {
-          reader_->open_feed(
-              node.router(worker), feed->name,
-              {internal_position(from), feed->session, checkpoint_ns, feed->reports_idle},
-              std::move(done));
-        });
+    return gate_->call<KeyWatchPosition>(worker_, kReads,
+                                         [&](node::KvNode& node, uint32_t worker, auto done) {
+                                           reader_->open_feed(node.router(worker), feed->name,
+                                                              {.from = internal_position(from),
+                                                               .session = feed->session,
+                                                               .checkpoint_ns = checkpoint_ns,
+                                                               .reports_idle = feed->reports_idle,
+                                                               .part = feed->part},
+                                                              std::move(done));
+                                         });
   }
   keyspace::WatchSpec spec;
   spec.start = span.start;

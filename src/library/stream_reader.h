@@ -19,6 +19,7 @@ struct FeedSource {
   uint64_t session = 0;
   bool reports_progress = false;
   bool reports_idle = false;
+  std::optional<uint32_t> part{};
 };
 
 /// One merged watch. Use it from one thread at a time.

@@ -4,12 +4,19 @@
 
 #include <utility>
 
+#include "env/posix/posix_clock.h"
+
 namespace multiraft::library {
 
 Result<TransactionCalls::ClusterFacts> TransactionCalls::facts() const {
   return route<ClusterFacts>(gate_, kReads, [](keyspace::Router& router, auto done) {
     done({{ClusterFacts{router.service().cluster().value, router.time_for_retries_ms()}}});
   });
+}
+
+void TransactionCalls::mark_contested(kv::Transaction& transaction) const {
+  if (gate_ && gate_->check_process())
+    gate_->contested_keys().mark(transaction, env::monotonic_now());
 }
 
 Result<Refreshed> TransactionCalls::refresh(keyspace::RefreshRequest request) const {

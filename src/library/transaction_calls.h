@@ -26,6 +26,8 @@ class TransactionCalls {
     uint64_t now = 0;  ///< See Keyspace::now().
   };
   Result<ClusterFacts> facts() const;
+  /// See ContestedKeys::mark(). It does nothing without a running node.
+  void mark_contested(kv::Transaction& transaction) const;
   /// The transaction must be within the limits.
   Result<KeyTransactionResult> commit(const kv::Transaction& transaction, uint64_t first_attempt,
                                       uint64_t reservation) const;
