@@ -17,15 +17,19 @@ mr_module(cli COLD
           location_commands.cc restore_texts.cc
           rows/sorted_rows.cc change_printer.cc position_file.cc exit_cleanup.cc feed_commands.cc
           snapshot_commands.cc snapshot_use.cc option_rules.cc copy_journal.cc
-          backup_record_commands.cc backup_status.cc one_cluster.cc
+          backup_record_commands.cc backup_status.cc one_cluster.cc tuple_text.cc
+          key_watch_command.cc
   DEPS mr_responses mr_client mr_client_api mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_agent mr_security mr_env mr_env_posix CLI11::CLI11
                absl::strings absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
+# The tuple encoding needs no node, so multiraftctl takes it without the rest of the library.
+target_sources(mr_cli PRIVATE ../library/tuple.cc)
 target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
   SOURCES command_line_test.cc exit_cleanup_test.cc node_metrics_test.cc output_test.cc
-          option_rules_test.cc rows/transfer_test.cc
-  DEPS mr_cli mr_env_posix mr_rest_testing)
+          option_rules_test.cc rows/transfer_test.cc tuple_text_test.cc
+  DEPS mr_cli mr_env_posix mr_rest_testing absl::strings
+  DEFINES MULTIRAFT_TUPLE_VECTORS="${PROJECT_SOURCE_DIR}/clients/tuples.json")

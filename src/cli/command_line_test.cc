@@ -18,8 +18,8 @@ TEST(CommandLine, OnlyReadsAndWritesOfKeys_SkipTheCheckForOneCluster) {
   const std::set<std::string_view> reading_verbs = {
       "export", "get", "inspect", "list", "ok-to-stop", "revocations", "show", "status", "verify"};
   const std::set<std::string_view> others = {
-      "add", "del", "events", "health", "max", "operation wait", "put", "scan", "set-aside read",
-      "top", "txn", "watch",  "whoami"};
+      "add",  "append",         "del", "events", "health", "max",   "operation wait", "put",
+      "scan", "set-aside read", "top", "txn",    "watch",  "whoami"};
   for (const Command& command : commands()) {
     if ((command.uses & kUsesCluster) == 0) continue;
     const std::string_view verb = command.name.substr(command.name.rfind(' ') + 1);

@@ -1,31 +1,29 @@
-// The commands get, put, add, del, scan, txn and watch.
+// The commands get, put, add, max, append, del, scan and txn.
 
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <chrono>
+#include <array>
+#include <boost/json/serialize.hpp>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "base/base64.h"
 #include "base/limits.h"
-#include "cli/change_printer.h"
 #include "cli/conditions.h"
 #include "cli/input.h"
+#include "cli/key_watch_command.h"
 #include "cli/rows/transfer.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
+#include "cli/tuple_text.h"
 #include "client/api/keys.h"
-#include "client/core/resume_point.h"
-#include "client/event_stream.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
 
-using client::ServerEvent;
 using client_api::add_key_parameter;
 using client_api::add_parameter;
 using client_api::Call;
@@ -34,6 +32,26 @@ const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
 const OptionSpec kIfMatch = {"if-match", "ETAG",
                              "only if the key has this ETag; * matches any existing key"};
+const OptionSpec kTupleOption = {"tuple", "JSON",
+                                 "the key is KEY followed by this tuple, such as [17,\"ada\"]"};
+
+/// The span of --tuple in the subspace `prefix`. It starts at the key of that tuple.
+Result<KeySpan> tuple_span_in(const Arguments& arguments, const std::string& prefix) {
+  const Result<Tuple> tuple = parse_tuple(arguments.text("tuple"));
+  if (!tuple) return tuple.status();
+  return Subspace(prefix).span(*tuple);
+}
+
+/// Runs a command for one key, whose KEY then includes the --tuple.
+template <Exit (*kRun)(Session&, const Arguments&)>
+Exit with_tuple(Session& session, const Arguments& arguments) {
+  if (!arguments.has("tuple")) return kRun(session, arguments);
+  const Result<KeySpan> span = tuple_span_in(arguments, arguments.text("KEY"));
+  if (!span) return session.refuse_usage(span.status().message());
+  Arguments packed = arguments;
+  packed.set("KEY", span->start);
+  return kRun(session, packed);
+}
 
 std::string without_quotes(std::string_view etag) {
   if (etag.size() >= 2 && etag.front() == '"') etag = etag.substr(1, etag.size() - 2);
@@ -85,9 +103,13 @@ Exit run_get(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
+Result<std::string> value_in(const Arguments& arguments) {
+  if (arguments.text("VALUE") != "-") return arguments.text("VALUE");
+  return read_input("-", limits::kValueBytesMax, "a value");
+}
+
 Exit run_put(Session& session, const Arguments& arguments) {
-  Result<std::string> value = arguments.text("VALUE");
-  if (*value == "-") value = read_input("-", limits::kValueBytesMax, "a value");
+  Result<std::string> value = value_in(arguments);
   if (!value) return session.refuse_usage(value.status().message());
   Call<> put = client_api::put_value(session.group(), arguments.text("KEY"), std::move(*value));
   add_option(put.request, arguments, "ttl", "ttl");
@@ -144,6 +166,35 @@ Exit run_add(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
+Exit run_append(Session& session, const Arguments& arguments) {
+  const Result<std::string> value = value_in(arguments);
+  if (!value) return session.refuse_usage(value.status().message());
+  json::object append{{"prefix_base64", encode_base64(arguments.text("PREFIX"))},
+                      {"value_base64", encode_base64(*value)}};
+  if (arguments.has("ttl")) append["ttl"] = parse_number(arguments.text("ttl")).value_or(0);
+  const std::string body = R"({"then":[{"append":)" + to_json(append) + "}]}";
+  const auto answer = write_once(session, client_api::run_transaction(session.group(), body));
+  if (!answer) return answer.exit;
+  if (answer->results.empty() || !answer->results.front().append) {
+    return session.fail(Exit::kUnknown, "the response contains no key; check --endpoints");
+  }
+  session.show(printable(answer->results.front().append->key) + "\n",
+               rows_of(answer.document, "results").front().at("append"));
+  return Exit::kOk;
+}
+
+Exit delete_span(Session& session, const KeySpan& span) {
+  // An empty bound is open. It would come from an unset variable more often than on purpose.
+  if (span.start.empty() || span.end.empty()) {
+    return session.refuse_usage("the start and the end of the span must not be empty");
+  }
+  if (span.start >= span.end) return session.refuse_usage("--end must sort after --start");
+  Call<> deletion = client_api::delete_span(session.group());
+  add_key_parameter(deletion.request, "start", span.start);
+  add_key_parameter(deletion.request, "end", span.end);
+  return write_once(session, std::move(deletion)).exit;
+}
+
 Exit delete_by_prefix(Session& session, const Arguments& arguments) {
   const std::string& group = session.options().group;
   const std::string place = group.empty() ? "the sharded keyspace" : "group " + group;
@@ -162,14 +213,35 @@ Exit delete_by_prefix(Session& session, const Arguments& arguments) {
   return write_once(session, std::move(deletion)).exit;
 }
 
-Exit run_del(Session& session, const Arguments& arguments) {
-  if (arguments.has("prefix")) return delete_by_prefix(session, arguments);
+Exit delete_one_key(Session& session, const Arguments& arguments) {
   Call<> deletion = client_api::delete_key(session.group(), arguments.text("KEY"));
   const Answer answer = write_once(session, with_conditions(std::move(deletion), arguments));
   if (answer) {
     session.show("", json::object{{"deleted", answer.response.field("Multiraft-Deleted")}});
   }
   return answer.exit;
+}
+
+Exit run_del(Session& session, const Arguments& arguments) {
+  if (arguments.has("KEY") == arguments.has("start")) {
+    return session.refuse_usage("give either a KEY or --start and --end");
+  }
+  if (arguments.has("start")) {
+    return delete_span(session, {arguments.text("start"), arguments.text("end")});
+  }
+  if (!arguments.has("prefix")) return with_tuple<delete_one_key>(session, arguments);
+  if (!arguments.has("tuple")) return delete_by_prefix(session, arguments);
+  // The key of ["a"] is also a prefix of the key of ["a\u0000b"], which must stay.
+  const Result<KeySpan> span = tuple_span_in(arguments, arguments.text("KEY"));
+  return span ? delete_span(session, *span) : session.refuse_usage(span.status().message());
+}
+
+/// With --tuple, a scan shows the tuple of each key that has one.
+std::optional<json::array> shown_tuple(const Arguments& arguments, std::string_view key) {
+  if (!arguments.has("tuple")) return std::nullopt;
+  const Result<Tuple> tuple = Subspace(arguments.text("PREFIX")).unpack(key);
+  if (!tuple) return std::nullopt;
+  return tuple_to_json(*tuple);
 }
 
 /// Prints each page when it arrives. Only the first request gets `start`, because a token takes its
@@ -192,11 +264,18 @@ Exit list_keys(Session& session, const Arguments& arguments, const Call<response
     if (!page) return page.exit;
     if (session.shows_tables()) {
       for (const auto& item : *page->items) {
-        session.write(printable(item.key) +
+        const std::optional<json::array> tuple = shown_tuple(arguments, item.key);
+        session.write((tuple ? printable_message(json::serialize(*tuple)) : printable(item.key)) +
                       (is_keys_only ? "" : "\t" + printable(item.value.value_or(""))) + "\n");
       }
     } else {
-      for (const json::value& item : rows_of(page.document, "items")) session.show_item(item);
+      json::array rows = rows_of(page.document, "items");
+      for (size_t i = 0; i < std::min(rows.size(), page->items->size()); ++i) {
+        if (auto tuple = shown_tuple(arguments, (*page->items)[i].key)) {
+          rows[i].as_object()["tuple"] = std::move(*tuple);
+        }
+        session.show_item(rows[i]);
+      }
     }
     left -= std::min<uint64_t>(left, page->items->size());
     token = page->next_page_token.value_or("");
@@ -210,7 +289,9 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     limit = parse_number(arguments.text("limit")).value_or(0);
     if (limit == 0) return session.refuse_usage("--limit must be a number, 1 or more");
   }
-  const Result<KeySpan> span = span_in(arguments);
+  const bool has_tuple = arguments.has("tuple");
+  const Result<KeySpan> span =
+      has_tuple ? tuple_span_in(arguments, arguments.text("PREFIX")) : span_in(arguments);
   if (!span) return session.refuse_usage(span.status().message());
   const bool has_id = arguments.has("snapshot-id");
   if ((has_id || arguments.has("snapshot")) && !require_sharded_keyspace(session, "a snapshot")) {
@@ -232,10 +313,11 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     add_parameter(scan.request, "snapshot", snapshot.id);
     return list_keys(session, arguments, scan, std::nullopt, limit);
   }
+  add_option(scan.request, arguments, "consistency", "consistency");
   add_option(scan.request, arguments, "snapshot-id", "snapshot");
   std::optional<std::string> start;
-  if (arguments.has("start")) start = span->start;
-  if (arguments.has("end")) {
+  if (arguments.has("start") || (has_tuple && !span->start.empty())) start = span->start;
+  if (arguments.has("end") || has_tuple) {
     add_key_parameter(scan.request, "end", span->end);
   } else if (!start && (!has_id || !span->start.empty())) {
     add_key_parameter(scan.request, "prefix", span->start);
@@ -247,175 +329,15 @@ Exit run_txn(Session& session, const Arguments& arguments) {
   auto text = read_input(arguments.text("FILE"), limits::kHttpBodyBytesMax, "a transaction");
   if (!text) return session.refuse_usage(text.status().message());
   // With an idempotency key, a transaction that only reads would go through the log.
-  const bool may_write = text->find("\"put\"") != text->npos ||
-                         text->find("\"delete\"") != text->npos ||
-                         text->find("\"add\"") != text->npos || text->find("\"max\"") != text->npos;
+  const bool may_write =
+      std::ranges::any_of(std::array{"\"put\"", "\"delete\"", "\"add\"", "\"max\"", "\"append\""},
+                          [&](const char* name) { return text->contains(name); });
   auto call = client_api::run_transaction(session.group(), std::move(*text));
   const auto answer =
       may_write ? write_once(session, std::move(call)) : session.call(std::move(call));
   if (!answer) return answer.exit;
   session.show(to_json(answer.document), answer.document);
   return answer->succeeded ? Exit::kOk : Exit::kPrecondition;
-}
-
-void print_event(Session& session, const ServerEvent& event) {
-  const json::value data = parse_json(event.data);
-  if (!data.is_object()) return;
-  if (session.shows_tables()) {
-    const auto change = responses::from_json<responses::Change>(data);
-    session.write(event.name + "\t" + printable(change.key) + "\t" +
-                  printable(change.value.value_or("")) + "\n");
-  } else {
-    json::object line = data.as_object();
-    line["event"] = event.name;
-    line["index"] = event.id;
-    session.show_item(line);
-  }
-  session.flush();
-}
-
-/// Only the last change of an index has the index as its id, but all have it as their etag.
-ServerEvent with_own_index(ServerEvent event) {
-  const auto change = responses::from_text<responses::Change>(event.data);
-  // Except the values of transactions across ranges, which name their index.
-  const uint64_t index = change.index.value_or(change.etag);
-  if (index != 0) event.id = std::to_string(index);
-  return event;
-}
-
-/// Where a watch continues. Several changes can have the same index, and a stream can break between
-/// them. Such an index is requested again, and the changes that were printed are skipped.
-class WatchPosition {
- public:
-  explicit WatchPosition(std::optional<uint64_t> from) : index_(from) {}
-
-  /// Begins a new stream. Returns the index after which it must start, if that is known.
-  std::optional<uint64_t> resume() {
-    received_ = 0;
-    return printed_ > 0 ? std::optional<uint64_t>(*index_ - 1) : index_;
-  }
-  /// True if the event is a change that has not been printed yet.
-  bool take(const ServerEvent& event) {
-    if (event.name == "lagging") end_in_order();
-    const std::optional<uint64_t> index = parse_number(event.id);
-    if (!index || index < index_) return false;  // Progress of a member that is behind.
-    const bool is_progress = event.name == "progress";
-    if (index != index_ || is_progress) printed_ = received_ = 0;
-    index_ = index;
-    if (is_progress || ++received_ <= printed_) return false;
-    ++printed_;
-    return true;
-  }
-  /// The server has ended the stream, which it never does in the middle of an index.
-  void end_in_order() {
-    if (received_ > 0) printed_ = received_ = 0;
-  }
-  bool is_known() const { return index_.has_value(); }
-
- private:
-  std::optional<uint64_t> index_;
-  uint64_t printed_ = 0;   ///< Changes of `index_`; 0 if it is known to be complete.
-  uint64_t received_ = 0;  ///< Changes of `index_` in the current stream.
-};
-
-/// Only the consumer of the output can replace what it has derived from the lost history.
-Exit end_watch(Session& session, Result<client::Response> response, bool has_begun) {
-  const Answer answer = session.judge(std::move(response));
-  if (has_begun && (answer.is_other_cluster || answer.response.status == 410)) {
-    session.complain(
-        "the watch cannot continue, and the changes that it has printed may be incomplete or "
-        "undone: start a new watch, and then scan the keys");
-  }
-  return answer.exit;
-}
-
-Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
-  if (!require_sharded_keyspace(session, "a watch with checkpoints")) return Exit::kUsage;
-  ChangePrinter printer(session);
-  if (const Status opened = printer.open(arguments); !opened) {
-    return session.refuse_usage(opened.message());
-  }
-  session.spread_load();
-  client_api::Failure end =
-      backup::read_changes(session.client(), session.environment(),
-                           {KeySpan::with_prefix(arguments.text("PREFIX")),
-                            printer.first_position(), printer.checkpoint_ns()},
-                           printer);
-  const bool is_gone = client_api::is_history_gone(end);
-  const Exit exit = explain_failure(session, std::move(end));
-  if (is_gone) {
-    session.complain(
-        "the watch cannot continue: begin again without a position, and scan the keys. A feed "
-        "keeps changes for longer; see `multiraftctl help feed`");
-  }
-  return exit;
-}
-
-/// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
-Exit run_watch(Session& session, const Arguments& arguments) {
-  constexpr std::chrono::milliseconds kPause(200);
-  if (arguments.has("checkpoint") || arguments.has("position") || arguments.has("position-file")) {
-    return watch_with_checkpoints(session, arguments);
-  }
-  Call<> watch =
-      client_api::watch_keys(session.group()).with_key("prefix", arguments.text("PREFIX"));
-  const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
-  if (arguments.has("from-index") && !from)
-    return session.refuse_usage("--from-index must be a number");
-  if (from) add_parameter(watch.request, "from_index", std::to_string(*from));
-  WatchPosition position(from);
-  // Replaces `position` once the keys are in several ranges.
-  client_core::ResumePoint<ServerEvent, std::string> merged;
-  std::string history;  // To which the position belongs.
-  bool has_begun = false;
-  bool is_outage_reported = false;
-  session.spread_load();
-  for (;;) {
-    client::Request request = watch.request;
-    if (!merged.position().empty()) {
-      request.fields.push_back({"Last-Event-ID", merged.position()});
-    } else if (const auto after = position.resume(); after && has_begun) {
-      request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
-    }
-    if (!request.fields.empty() && !history.empty()) {
-      request.fields.push_back({"Multiraft-History", history});
-    }
-    std::string stream_history;
-    request.on_stream = [&stream_history](const client::Response& head) {
-      stream_history = head.field("Multiraft-History");
-    };
-    merged.rewind();
-    const char* excess = nullptr;
-    client::EventStream events([&](const ServerEvent& event) {
-      if (excess != nullptr) return;
-      has_begun = true;
-      is_outage_reported = false;
-      if (!event.id.empty() && !stream_history.empty()) history = stream_history;
-      if (event.id.empty() && (event.name == "put" || event.name == "delete")) {
-        if (!merged.hold(event, event.data.size())) excess = client_core::kTooManyHeldChanges;
-      } else if (!event.id.empty() && !parse_number(event.id)) {
-        for (const ServerEvent& change : merged.advance(event.id)) print_event(session, change);
-      } else if (const ServerEvent indexed = with_own_index(event); position.take(indexed)) {
-        print_event(session, indexed);
-      }
-    });
-    auto response = session.client().call(std::move(request), [&](std::string_view bytes) {
-      if (!events.feed(bytes)) excess = client::kEventIsTooLarge;
-      return excess == nullptr;
-    });
-    if (excess != nullptr) return session.fail(Exit::kFailure, excess);
-    if (!is_stream(response)) {
-      const bool can_resume = position.is_known() || !merged.position().empty();
-      const bool waits = (response ? has_begun : can_resume) && client_api::is_temporary(response);
-      if (!waits) return end_watch(session, std::move(response), has_begun);
-      if (!std::exchange(is_outage_reported, true)) session.report_outage(response);
-      std::this_thread::sleep_for(kPause);
-      continue;
-    }
-    // Only with chunks can the end of a stream be distinguished from a broken connection.
-    if (response->field("Transfer-Encoding") == "chunked") position.end_in_order();
-    std::this_thread::sleep_for(kPause);
-  }
 }
 
 }  // namespace
@@ -425,16 +347,17 @@ std::vector<Command> key_commands() {
       {"get",
        "Prints the value of a key.",
        {{"KEY", "the key"}},
-       {kConsistency, kSnapshotIdOption},
-       run_get,
+       {kConsistency, kSnapshotIdOption, kTupleOption},
+       with_tuple<run_get>,
        kShowsGroup},
       {"put",
        "Writes a key.",
        {{"KEY", "the key"}, {"VALUE", "the value; - reads it from standard input"}},
        {{"ttl", "SECONDS", "the key is removed after this time"},
         kIfMatch,
-        {"if-none-match", "", "only if the key does not exist"}},
-       run_put,
+        {"if-none-match", "", "only if the key does not exist"},
+        kTupleOption},
+       with_tuple<run_put>,
        kShowsGroup},
       {"add",
        "Adds a number to a counter, and prints the sum.",
@@ -442,41 +365,63 @@ std::vector<Command> key_commands() {
        {{"ttl", "SECONDS", "if the key is created, it is removed after this time"},
         {"at-least", "NUMBER", "refuse to lower the counter below this number"},
         {"at-most", "NUMBER", "refuse to raise the counter above this number"},
-        {"delete-at-zero", "", "delete the key if the sum is 0"}},
-       run_add,
+        {"delete-at-zero", "", "delete the key if the sum is 0"},
+        kTupleOption},
+       with_tuple<run_add>,
        kShowsGroup,
        {excludes("ttl", {"delete-at-zero"}, "a counter ends either at a time or at 0")}},
       {"max",
        "Raises a counter to a number, unless it is higher already.",
        {{"KEY", "the key, which is created if it is missing"},
         {"N", "the number, which may be negative"}},
-       {},
-       run_max,
+       {kTupleOption},
+       with_tuple<run_max>,
+       kShowsGroup},
+      {"append",
+       "Writes a new key at the end of a log, and prints that key.",
+       {{"PREFIX", "the prefix of the log, which must have no other keys"},
+        {"VALUE", "the value; - reads it from standard input"}},
+       {{"ttl", "SECONDS", "the key is removed after this time"}},
+       run_append,
        kShowsGroup},
       {"del",
-       "Deletes a key, or all keys with a prefix.",
-       {{"KEY", "the key"}},
+       "Deletes a key, all keys with a prefix, or all keys of a span.",
+       {{"KEY", "the key", false}},
        {kIfMatch,
         {"prefix", "", "delete all keys that begin with KEY; an empty KEY asks for confirmation"},
+        kStartOption,
+        kEndOption,
+        {"tuple", "JSON",
+         "the key is KEY followed by this tuple; with --prefix, longer tuples that begin with it "
+         "are deleted too"},
         {"yes", "", "do not ask for confirmation"}},
        run_del,
        kShowsGroup,
-       {excludes("if-match", {"prefix"}, "an ETag belongs to a single key"),
+       {excludes("if-match", {"prefix", "start"}, "an ETag belongs to a single key"),
         needs("yes", {"prefix"}, "the deletion of one key asks no question"),
-        excludes("output", {"prefix"}, "the deletion of a prefix prints nothing")}},
+        excludes("output", {"prefix"}, "the deletion of a prefix prints nothing"),
+        excludes("start", {"prefix", "tuple"}),
+        excludes("output", {"start"}, "the deletion of a span prints nothing"),
+        needs("start", {"end"}), needs("end", {"start"})}},
       {"scan",
        "Lists keys and values in byte order.",
        {{"PREFIX", "only keys with this prefix", false}},
        {kStartOption,
         kEndOption,
+        {"tuple", "JSON",
+         "only this tuple after PREFIX, and longer ones that begin with it; prints tuples instead "
+         "of keys"},
         {"limit", "N", "at most this many keys"},
         {"keys-only", "", "print the keys without their values"},
         {"count", "", "print only the number of keys"},
+        kConsistency,
         {"snapshot", "", "read all keys as of one instant"},
         kSnapshotIdOption},
        run_scan,
        kShowsGroup,
-       {excludes("count", {"limit", "keys-only"}), excludes("snapshot", {"snapshot-id"})}},
+       {excludes("count", {"limit", "keys-only"}), excludes("snapshot", {"snapshot-id"}),
+        excludes("tuple", {"start", "end"}),
+        excludes("consistency", {"snapshot", "snapshot-id"}, "a snapshot has only one state")}},
       {"txn",
        "Runs a transaction, and exits with status 4 if a comparison fails.",
        {{"FILE", "JSON with \"compare\", \"then\" and \"else\"; - reads standard input", true,
@@ -484,18 +429,7 @@ std::vector<Command> key_commands() {
        {},
        run_txn,
        kShowsGroup},
-      {"watch",
-       "Prints changes as they happen.",
-       {{"PREFIX", "only keys with this prefix", false}},
-       {{"from-index", "N", "begin with the changes after this index"},
-        kCheckpointOption,
-        kPositionOption,
-        kPositionFileOption},
-       run_watch,
-       kShowsGroup,
-       {excludes("from-index", {"checkpoint", "position", "position-file"},
-                 "a watch with checkpoints continues at a --position"),
-        excludes("position", {"position-file"})}},
+      key_watch_command(),
       export_command(),
       import_command(),
   };
