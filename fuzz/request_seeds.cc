@@ -56,6 +56,10 @@ void kv_command_seeds() {
   command("step_add", kv::encode_step({.kind = Step::kLock, .id = id, .part = adding}));
   adding.token = "t";
   command("add", kv::encode_transaction(adding));
+  kv::Transaction appending;
+  appending.then = {{kv::Operation::Kind::kAppend, "a00ffffffffffffffffff", "v"},
+                    {.kind = kv::Operation::Kind::kPut, .key = "b", .is_contested = true}};
+  command("append", kv::encode_transaction(appending));
   const kv::TxnId ticket{"a", kv::Revision(kv::TxnId::kTicketBit | 7), 9};
   const kv::Transaction counting{
       {kv::count_compare("a", "c", 1)}, {{kv::Operation::Kind::kPut, "a", "v", 0, 0, true}}, {}};

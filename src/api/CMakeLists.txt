@@ -2,7 +2,7 @@ mr_module(api
   PUBLIC change_body.h json_body.h json_document.h problem.h query.h text.h
          group_id.h placement_json.h transaction_body.h credentials.h user_json.h backup_json.h
   SOURCES change_body.cc json_body.cc json_document.cc problem.cc
-          placement_json.cc query.cc text.cc counter_fields.cc transaction_body.cc credentials.cc user_json.cc
+          placement_json.cc query.cc text.cc operation_fields.cc transaction_body.cc credentials.cc user_json.cc
           backup_json.cc
   DEPS mr_responses mr_auth mr_service mr_http mr_kv mr_base
   PRIVATE_DEPS Boost::headers Boost::json absl::strings)

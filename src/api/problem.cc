@@ -241,6 +241,9 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
       error.reason == "out_of_bounds") {
     return make(422, error.reason, "The add is not possible", error.detail);
   }
+  if (error.reason == "log_blocked" || error.reason == "log_divided") {
+    return make(409, "log_blocked", "The append is not possible", error.detail);
+  }
   if (error.reason == "precondition_failed") {
     Problem problem = precondition_failed({});
     problem.detail = error.detail;

@@ -6,12 +6,13 @@
 #include <optional>
 #include <utility>
 
-#include "api/counter_fields.h"
 #include "api/json_document.h"
+#include "api/operation_fields.h"
 #include "api/text.h"
 #include "base/base64.h"
 #include "base/limits.h"
 #include "base/span.h"
+#include "kv/append.h"
 #include "kv/kv_engine.h"
 
 namespace multiraft::api {
@@ -265,32 +266,27 @@ class TransactionParser {
 
   void take_operation(const json::object& fields, std::vector<kv::Operation>& operations) {
     if (fields.size() != 1) {
-      return fail("must have exactly one of \"put\", \"delete\", \"get\", \"add\" and \"max\"");
+      return fail(R"(must have exactly one of "put", "delete", "get", "add", "max" and "append")");
     }
     const auto& field = *fields.begin();
-    kv::Operation operation;
-    if (field.key() == "put") {
-      operation.kind = kv::Operation::Kind::kPut;
-    } else if (field.key() == "delete") {
-      operation.kind = kv::Operation::Kind::kDelete;
-    } else if (field.key() == "add") {
-      operation.kind = kv::Operation::Kind::kAdd;
-    } else if (field.key() == "max" && !is_batch_) {
-      operation.kind = kv::Operation::Kind::kAdd;
-      operation.rule.is_max = operation.hides_sum = true;
-    } else if (field.key() != "get") {
-      return unknown(field.key());
-    }
+    const std::optional<kv::Operation> named = operation_named(field.key(), is_batch_);
+    if (!named) return unknown(field.key());
+    kv::Operation operation = *named;
     if (!field.value().is_object()) return fail("must hold an object such as {\"key\": \"a\"}");
     std::optional<std::string_view> key;
     std::optional<std::string_view> value;
     const bool put = operation.kind == kv::Operation::Kind::kPut;
     const bool max = operation.rule.is_max;
     const bool add = operation.kind == kv::Operation::Kind::kAdd && !max;
+    const bool append = operation.kind == kv::Operation::Kind::kAppend;
+    const bool may_be_contested = !is_batch_ && !append && field.key() != "get";
     for (const auto& inner : field.value().get_object()) {
-      if (take_bytes(inner, "key", key) || (put && take_bytes(inner, "value", value))) continue;
-      if ((put || add) && inner.key() == "ttl") {
+      if (take_bytes(inner, append ? "prefix" : "key", key)) continue;
+      if (operation.has_value() && take_bytes(inner, "value", value)) continue;
+      if ((operation.has_value() || add) && inner.key() == "ttl") {
         take_ttl(inner.value(), operation);
+      } else if (may_be_contested && inner.key() == "contested") {
+        take_flag(inner, operation.is_contested);
       } else if (put && inner.key() == "keep_ttl") {
         take_flag(inner, operation.keeps_ttl);
       } else if (const auto wrong = take_counter_field(inner, is_batch_, operation)) {
@@ -299,8 +295,14 @@ class TransactionParser {
         unknown(inner.key());
       }
     }
+    if (append && key.value_or("").empty()) fail(R"(needs a "prefix" that is not empty)");
+    if (append) key = out_.texts.emplace_back(kv::log_tail(key.value_or("")));
+    if (append && !appended_.empty() && appended_ != *key) {
+      fail("appends to a second prefix, but a transaction can append to only one");
+    }
+    if (append) appended_ = *key;
     if (!key) fail("has no \"key\"");
-    if (put && !value) fail("has no \"value\"");
+    if (operation.has_value() && !value) fail("has no \"value\"");
     if (add && !field.value().get_object().contains("by")) fail("has no \"by\"");
     if (max && !field.value().get_object().contains("to")) fail("has no \"to\"");
     if (const std::string_view fault = kv::fault_of_rule(operation); !fault.empty()) {
@@ -378,6 +380,7 @@ class TransactionParser {
 
   TransactionBody& out_;
   bool is_batch_ = false;
+  std::string_view appended_;  ///< The tail of the transaction's log.
   std::string where_;
   std::string wrong_;
 };

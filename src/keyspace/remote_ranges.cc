@@ -6,6 +6,7 @@
 #include "base/feature.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
+#include "service/log_errors.h"
 
 namespace multiraft::keyspace {
 
@@ -14,7 +15,7 @@ std::string_view known_reason(std::string_view name) {
        {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange, kIdempotencyKeyExpired,
         std::string_view("too_stale"), service::kRangeTooLarge, service::kRestoring,
         service::kNoLeader, service::kSnapshotExpired, service::kFenced, service::kWeakReplica,
-        service::kStuckLock}) {
+        service::kStuckLock, service::kLogBlocked, service::kLogDivided}) {
     if (name == known) return known;
   }
   return {};

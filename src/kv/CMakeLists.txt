@@ -9,7 +9,7 @@ mr_module(kv
          pins/change_marks.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
          txn/claim.h txn/part_read.h txn/shared_adds.h txn/span_cover.h fence_command.h write_fences.h
-         transaction_rules.h
+         transaction_rules.h append.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -20,7 +20,7 @@ mr_module(kv
           rocks/rocks_witnesses.cc rocks/block_size.cc restore_mark.cc rocks/yielding_jobs.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
-          counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc
+          append.cc command_versions.cc counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc
           memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
           rocks/rocks_idempotency.cc rocks/token_hashes.cc rocks/token_table.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
@@ -77,7 +77,7 @@ mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
   counter_test.cc txn/scan_backup_test.cc txn/shared_locks_test.cc
-  txn/shared_adds_test.cc DEPS mr_kv_testing)
+  txn/shared_adds_test.cc append_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_fences_test SOURCES write_fences_test.cc DEPS mr_kv_testing)
 

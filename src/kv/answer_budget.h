@@ -50,7 +50,7 @@ class AnswerBudget {
     rows_ += command.transaction.counted_keys();
     for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
       for (const Operation& operation : *branch) {
-        if (operation.kind == Operation::Kind::kPut) note_put(operation.value);
+        if (operation.has_value()) note_put(operation.value);
         if (operation.kind != Operation::Kind::kGet || used_up()) continue;
         bytes_ += std::max(put_bytes_max_, size_t{stored_bytes(operation.key)});
       }

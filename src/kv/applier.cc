@@ -14,6 +14,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "base/span.h"
+#include "kv/append.h"
 #include "kv/counter.h"
 #include "kv/fence_runner.h"
 #include "kv/pins/pin_runner.h"
@@ -101,9 +102,9 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
   MR_UNREACHABLE("command kind");
 }
 
-/// Why the command cannot be executed in this state; kApplied if it can.
-Result<ResultCode> obstacle_to(CommandView& command, const RangeDescriptor& descriptor,
-                               RowStore& rows) {
+/// Why the command cannot be executed in this state. kApplied if it can, and its appends then have
+/// their id.
+Result<ResultCode> obstacle_to(CommandView& command, RangeDescriptor& descriptor, RowStore& rows) {
   if (descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(command, descriptor)) {
     return ResultCode::kNotInRange;
   }
@@ -114,7 +115,9 @@ Result<ResultCode> obstacle_to(CommandView& command, const RangeDescriptor& desc
   }
   const Result<bool> is_locked = meets_lock(rows, command);
   if (!is_locked) return is_locked.status();
-  return *is_locked ? ResultCode::kLocked : ResultCode::kApplied;
+  if (*is_locked) return ResultCode::kLocked;
+  if (command.kind != CommandKind::kTransaction) return ResultCode::kApplied;
+  return take_append_id(command.transaction, command.time, descriptor, rows);
 }
 
 ResultCode claim(const CommandView& command, RangeDescriptor& descriptor) {
@@ -139,8 +142,13 @@ void rise_above(Revision floor, LogIndex index, RangeDescriptor& descriptor) {
 /// Executes one command.
 class Runner {
  public:
-  Runner(RowStore& rows, const CommandView& command, Revision revision, const Pins& pins)
-      : rows_(rows), command_(command), revision_(revision), pins_(pins) {}
+  Runner(RowStore& rows, const CommandView& command, Revision revision,
+         const RangeDescriptor& descriptor)
+      : rows_(rows),
+        command_(command),
+        revision_(revision),
+        pins_(descriptor.pins),
+        append_id_(descriptor.last_append) {}
 
   Status run(Outcome& outcome);
 
@@ -166,6 +174,8 @@ class Runner {
   const CommandView& command_;
   const Revision revision_;
   const Pins& pins_;
+  const uint64_t append_id_;
+  size_t appends_ = 0;
 };
 
 void Runner::drop_expiry(std::string_view key, const StoredValue& present) {
@@ -324,8 +334,13 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
                              OperationResult& result) {
   result.kind = operation.kind;
   if (operation.is_blind()) {
-    put(operation.key, operation.value, 0, nullptr);
-    reads.forget(operation.key);
+    std::string_view key = operation.key;
+    if (operation.kind == Operation::Kind::kAppend) {
+      result.value = SharedBytes::copy_of(log_key(operation.lowest_key(), append_id_, appends_++));
+      key = result.value.view();
+    }
+    put(key, operation.value, operation.ttl_seconds, nullptr);
+    reads.forget(key);
     result.revision = revision_;
     return Status::ok();
   }
@@ -361,6 +376,8 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
     case Operation::Kind::kGet:
       result = result_of_get(*present);
       break;
+    case Operation::Kind::kAppend:
+      MR_UNREACHABLE("an append is blind");
   }
   return Status::ok();
 }
@@ -484,7 +501,7 @@ Result<ApplyResult> Applier::apply_once(const KeyedRequest& request, RowStore& r
   if (*former) return std::move(**former);
   Outcome outcome;
   MR_RETURN_IF_ERROR(
-      Runner(rows, request.command, request.revision(), request.descriptor.pins).run(outcome));
+      Runner(rows, request.command, request.revision(), request.descriptor).run(outcome));
   ApplyResult result = encode_outcome(outcome, request.index);
   MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(outcome), rows));
   return result;
@@ -582,7 +599,7 @@ Result<ApplyResult> Applier::apply_load(const CommandView& command, RangeDescrip
     outcome.code = ResultCode::kEnded;
   } else if (jumps || !is_seal(command)) {  // A repeated seal must not end the new watches.
     close_keys(command, descriptor);
-    MR_RETURN_IF_ERROR(Runner(rows, command, outcome.revision, descriptor.pins).run(outcome));
+    MR_RETURN_IF_ERROR(Runner(rows, command, outcome.revision, descriptor).run(outcome));
   }
   return encode_outcome(outcome, index);
 }
@@ -641,7 +658,7 @@ Result<ApplyResult> Applier::apply_one(const Command& command, CommandView& view
   Result<ApplyResult> result = ApplyResult();
   if (view.options.token.empty()) {
     Outcome outcome;
-    MR_RETURN_IF_ERROR(Runner(rows, view, revision, descriptor.pins).run(outcome));
+    MR_RETURN_IF_ERROR(Runner(rows, view, revision, descriptor).run(outcome));
     *result = encode_outcome(outcome, command.index);
   } else {
     result = apply_once(keyed_request(command, view, descriptor), rows);

@@ -8,13 +8,10 @@
 #include <string>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
-#include "base/feature.h"
 #include "base/range_groups.h"
 #include "base/span.h"
 #include "kv/command_format.h"
 #include "kv/fence_command.h"
-#include "kv/pins/pin_command.h"
 #include "kv/range_descriptor.h"
 #include "kv/refill.h"
 #include "kv/txn/step.h"
@@ -133,10 +130,11 @@ bool is_add_hiding_sum(const Operation& operation) {
 }
 
 void encode(const Operation& operation, Writer& out) {
-  out.u8(is_put_keeping_ttl(operation)  ? kPutKeepingTtl
-         : operation.has_rule()         ? kAddWithRule
-         : is_add_hiding_sum(operation) ? kAddHidingSum
-                                        : static_cast<uint8_t>(operation.kind));
+  const uint8_t kind = is_put_keeping_ttl(operation)  ? kPutKeepingTtl
+                       : operation.has_rule()         ? kAddWithRule
+                       : is_add_hiding_sum(operation) ? kAddHidingSum
+                                                      : static_cast<uint8_t>(operation.kind);
+  out.u8(operation.is_contested ? static_cast<uint8_t>(kind | kContested) : kind);
   out.u16(operation.key.size());
   out.bytes(operation.key);
   if (operation.kind == Operation::Kind::kAdd) {
@@ -151,7 +149,7 @@ void encode(const Operation& operation, Writer& out) {
     out.u64(static_cast<uint64_t>(rule.at_least));
     out.u64(static_cast<uint64_t>(rule.at_most));
   }
-  if (operation.kind != Operation::Kind::kPut) return;
+  if (!operation.has_value()) return;
   out.u32(operation.ttl_seconds);
   out.u32(operation.value.size());
   out.bytes(operation.value);
@@ -164,7 +162,7 @@ bool any_operation(const Transaction& transaction, bool (*matches)(const Operati
 
 bool puts_something(const Transaction& transaction) {
   return any_operation(transaction, [](const Operation& o) {
-    return o.kind == Operation::Kind::kPut || o.kind == Operation::Kind::kAdd;
+    return o.has_value() || o.kind == Operation::Kind::kAdd;
   });
 }
 
@@ -181,14 +179,17 @@ auto ask_transaction(std::string_view payload, const Ask& ask) {
 
 }  // namespace
 
-bool has_ttl(const Transaction& transaction) {
-  return any_operation(transaction, [](const Operation& o) { return o.ttl_seconds > 0; });
+bool needs_time(const Transaction& transaction) {
+  return !transaction.token.empty() || any_operation(transaction, [](const Operation& o) {
+    return o.ttl_seconds > 0 || o.kind == Operation::Kind::kAppend;
+  });
 }
 
 CommandKind variant_of(const Transaction& transaction) {
-  if (any_operation(transaction, [](const Operation& o) { return o.has_rule(); })) {
-    return kStrictSharingTransaction;
-  }
+  const auto needs_version_7 = [](const Operation& o) {
+    return o.has_rule() || o.is_contested || o.kind == Operation::Kind::kAppend;
+  };
+  if (any_operation(transaction, needs_version_7)) return kStrictSharingTransaction;
   const bool shares = any_operation(transaction, is_add_hiding_sum);
   if (any_operation(transaction, [](const Operation& o) { return o.is_strict; })) {
     return shares ? kStrictSharingTransaction : kStrictTransaction;
@@ -212,6 +213,14 @@ bool are_members(const Offspring& child) {
 }
 
 std::string_view remembering_key(const Transaction& transaction) {
+  std::string_view contested;
+  for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
+    for (const Operation& each : *branch) {
+      if (each.kind == Operation::Kind::kAppend) return each.key;
+      if (each.is_contested && (contested.empty() || each.key < contested)) contested = each.key;
+    }
+  }
+  if (!contested.empty()) return contested;
   if (!transaction.compares.empty()) return transaction.compares.front().key;
   if (!transaction.then.empty()) return transaction.then.front().key;
   return transaction.otherwise.empty() ? std::string_view() : transaction.otherwise.front().key;
@@ -256,7 +265,7 @@ SharedBytes encode_delete_range(std::string_view start, std::string_view end,
 
 SharedBytes encode_transaction(const Transaction& transaction) {
   MR_ASSERT(check_limits(transaction) && valid_token(transaction.token));
-  const bool timed = !transaction.token.empty() || has_ttl(transaction);
+  const bool timed = needs_time(transaction);
   return make_command(variant_of(transaction), [&](Writer& out) {
     out.flags(timed, transaction.token);
     out.u16(transaction.compares.size());
@@ -466,38 +475,6 @@ bool grows(std::string_view payload) {
       break;
   }
   return false;
-}
-
-Status check_known(std::string_view payload) {
-  if (payload.size() < 2 || is_known(payload)) return Status::ok();
-  return {StatusCode::kUnsupported,
-          "a key-value command of version " + std::to_string(static_cast<uint8_t>(payload[0])) +
-              " and kind " + std::to_string(static_cast<uint8_t>(payload[1])) +
-              " is not known to this version of multiraft"};
-}
-
-uint32_t version_needed(std::string_view payload) {
-  // A command that this program does not know must not be proposed.
-  if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
-  if (is_fence_command(payload)) return version_of(Feature::kWriteFences);
-  if (is_strict(payload)) return version_of(Feature::kStrictPuts);
-  if (is_sharing(payload)) return version_of(Feature::kSharedLocks);
-  const Stamp stamp = stamp_of(payload).value_or(Stamp());
-  if (is_load(payload) && is_rising_load(stamp)) return version_of(Feature::kRisingLoads);
-  if (stamp.keeps_long || stamp.resumes) return version_of(Feature::kLongRetention);
-  if (is_extended(payload)) return version_of(Feature::kCounts);
-  if (is_stamped(payload))
-    return version_of(stamp.sweeps ? Feature::kTinyMerges : Feature::kStamps);
-  if (has_add(payload)) return version_of(Feature::kCounters);
-  const CommandKind kind = encoded_kind(payload);
-  if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
-  if (has_snapshot_facts(payload)) return version_of(Feature::kListedSnapshots);
-  if (needs_compact_feeds(payload)) return version_of(Feature::kCompactFeeds);
-  if (sets_saving_limit(payload)) return version_of(Feature::kSavingLimits);
-  if (kind == CommandKind::kPin) return version_of(Feature::kPins);
-  if (kind == CommandKind::kStore) return version_of(Feature::kStores);
-  if (kind > kLastRangeKind) return version_of(Feature::kTransactionSteps);
-  return kind >= kFirstRangeKind ? version_of(Feature::kRanges) : kFirstClusterVersion;
 }
 
 }  // namespace multiraft::kv

@@ -75,8 +75,10 @@ enum class ResultCode : uint64_t {
   kRestoring = 15,        ///< A restore has closed one of the keys: nothing changed.
   /// A write fence has closed one of the keys: nothing changed. Outcome::revision is its id.
   kWriteFenced = 16,
+  kLogBlocked = 17,  ///< The log has a key that is not below its next entry: nothing changed.
+  kLogDivided = 18,  ///< The next entry of the log belongs to another range: nothing changed.
 };
-inline constexpr ResultCode kLastResultCode = ResultCode::kWriteFenced;
+inline constexpr ResultCode kLastResultCode = ResultCode::kLogDivided;
 
 /// "APPLIED", "NOT_FOUND", ...; "UNKNOWN_CODE" for a number that is no ResultCode.
 std::string_view result_code_name(uint64_t code);
@@ -133,12 +135,15 @@ struct CounterRule {
   friend bool operator==(const CounterRule&, const CounterRule&) = default;
 };
 
+/// What follows the prefix in the entries and the tail of a log (append.h).
+inline constexpr size_t kLogSuffixBytes = 20;
+
 struct Operation {
-  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4 };
+  enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4, kAppend = 8 };
   Kind kind = Kind::kGet;
-  std::string_view key;
-  std::string_view value{};  ///< For kPut.
-  uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates its key; see WriteOptions.
+  std::string_view key;      ///< For kAppend: the log_tail().
+  std::string_view value{};  ///< For kPut and kAppend.
+  uint32_t ttl_seconds = 0;  ///< For those, and a kAdd that creates its key; see WriteOptions.
   int64_t by = 0;            ///< For kAdd.
   /// For kPut: an existing key keeps its expiry time, and `ttl_seconds` applies only to a new one.
   bool keeps_ttl = false;
@@ -148,11 +153,24 @@ struct Operation {
   /// transaction are strict or none is, because the kind of the command records it.
   bool is_strict = false;
   CounterRule rule{};  ///< For kAdd.
+  /// For kPut, kDelete and kAdd: many transactions write this key. See remembering_key().
+  bool is_contested = false;
 
+  /// The operation uses a key from this one through `key`. For kAppend it is the log's prefix.
+  std::string_view lowest_key() const {
+    return kind == Kind::kAppend ? key.substr(0, key.size() - kLogSuffixBytes) : key;
+  }
+  /// True if it may use a key of [start, end). An empty `end` is the end of the keyspace.
+  bool touches(std::string_view start, std::string_view end) const {
+    return start <= key && (end.empty() || lowest_key() < end);
+  }
+  bool has_value() const { return kind == Kind::kPut || kind == Kind::kAppend; }
   bool has_rule() const { return rule != CounterRule(); }
   bool only_keeps_ttl() const { return kind == Kind::kPut && keeps_ttl && ttl_seconds == 0; }
   /// True if the operation does not need the key's row.
-  bool is_blind() const { return kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl; }
+  bool is_blind() const {
+    return kind == Kind::kAppend || (kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl);
+  }
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 

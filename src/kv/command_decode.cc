@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/range_groups.h"
 #include "base/span.h"
+#include "kv/append.h"
 #include "kv/command.h"
 #include "kv/command_format.h"
 #include "kv/fence_command.h"
@@ -47,14 +48,16 @@ bool decode_rule(ByteReader& in, Operation& add) {
 }
 
 bool decode_operation(ByteReader& in, Operation& out) {
-  const uint8_t kind = in.u8();
+  const uint8_t first = in.u8();
+  const auto kind = static_cast<uint8_t>(first & ~kContested);
+  out.is_contested = kind != first;
   out.keeps_ttl = kind == kPutKeepingTtl;
   out.hides_sum = kind == kAddHidingSum;
   out.kind = out.keeps_ttl                           ? Operation::Kind::kPut
              : out.hides_sum || kind == kAddWithRule ? Operation::Kind::kAdd
                                                      : static_cast<Operation::Kind>(kind);
   out.key = in.bytes(in.u16());
-  if (out.kind == Operation::Kind::kPut) {
+  if (out.has_value()) {
     out.ttl_seconds = in.u32();
     out.value = in.bytes(in.u32());
   } else if (out.kind == Operation::Kind::kAdd) {
@@ -62,6 +65,10 @@ bool decode_operation(ByteReader& in, Operation& out) {
     out.by = static_cast<int64_t>(in.u64());
   }
   if (kind == kAddWithRule && !decode_rule(in, out)) return false;
+  if (out.kind == Operation::Kind::kAppend) {
+    return !in.failed() && is_log_tail(out.key) && !out.is_contested;
+  }
+  if (out.is_contested && out.kind == Operation::Kind::kGet) return false;
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
          kind <= kAddWithRule;
 }
@@ -170,8 +177,7 @@ ResultCode Decoder::transaction(CommandKind variant) {
     }
   }
   if (variant_of(transaction) != variant) return ResultCode::kBadCommand;
-  return verdict(complete(!transaction.token.empty() || has_ttl(transaction)),
-                 check_limits(transaction).is_ok());
+  return verdict(complete(needs_time(transaction)), check_limits(transaction).is_ok());
 }
 
 ResultCode Decoder::expire() {

@@ -31,7 +31,8 @@ inline constexpr CommandKind kExtendedStep{37};
 // The same for cluster version 6. These may contain all of the above.
 inline constexpr CommandKind kSharingTransaction{44};
 inline constexpr CommandKind kSharingStep{45};
-// The same for cluster version 7: kinds 36, 44 and 45 with Operation::is_strict or a CounterRule.
+// The same for cluster version 7: kinds 36, 44 and 45 with Operation::is_strict, a CounterRule, a
+// contested key or an append.
 inline constexpr CommandKind kStrictTransaction{49};
 inline constexpr CommandKind kStrictSharingTransaction{50};
 inline constexpr CommandKind kStrictStep{51};
@@ -45,6 +46,8 @@ inline constexpr uint8_t kAddWithRule = 7;
 inline constexpr uint8_t kHidesSum = 1;
 inline constexpr uint8_t kDeletesAtZero = 2;
 inline constexpr uint8_t kIsMax = 4;
+/// Is set in the kind of an operation with Operation::is_contested.
+inline constexpr uint8_t kContested = 0x80;
 
 // The kinds that came with Feature::kRanges.
 inline constexpr CommandKind kFirstRangeKind = CommandKind::kClaim;
@@ -89,8 +92,8 @@ inline bool is_known(std::string_view payload) {
 
 /// nullopt if the bytes are not exactly one stamp.
 std::optional<Stamp> decode_stamp(std::string_view bytes);
-/// True if any operation of the transaction has a time to live.
-bool has_ttl(const Transaction& transaction);
+/// True if the transaction has an idempotency key, a time to live or an append.
+bool needs_time(const Transaction& transaction);
 /// The oldest variant that can express the transaction. No other one is valid for it.
 CommandKind variant_of(const Transaction& transaction);
 /// True if the ids are sorted and unique, as in configurations.

@@ -97,6 +97,7 @@ struct ScanPage {
   Revision revision;   ///< The state that was read: all writes up to here, no later ones.
   /// Set if there is more: the `start` (or `end`, in reverse) of the request for the next page.
   std::optional<std::string> next;
+  bool is_cut = false;  ///< It would be longer without ScanRequest::ends_at_lock.
 };
 
 /// A key and its expiry time.

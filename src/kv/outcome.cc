@@ -33,8 +33,8 @@ bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
   if (!value.empty()) {
     result.value = data.slice(static_cast<size_t>(value.data() - data.data()), value.size());
   }
-  return kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= static_cast<uint8_t>(Operation::Kind::kAdd);
+  return (result.kind >= Operation::Kind::kPut && result.kind <= Operation::Kind::kAdd) ||
+         result.kind == Operation::Kind::kAppend;
 }
 
 }  // namespace
@@ -43,7 +43,8 @@ std::string_view result_code_name(uint64_t code) {
   static constexpr auto kNames = std::to_array<std::string_view>(
       {"APPLIED", "NOT_FOUND", "BAD_COMMAND", "UNKNOWN_COMMAND", "TOO_LARGE", "CONDITION_FAILED",
        "OTHER_REQUEST", "NOT_IN_RANGE", "STALE_RANGE", "LOCKED", "FENCED", "ENDED", "FORGOTTEN",
-       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING", "WRITE_FENCED"});
+       "RESPONSE_DROPPED", "ADD_FAILED", "RESTORING", "WRITE_FENCED", "LOG_BLOCKED",
+       "LOG_DIVIDED"});
   static_assert(kNames.size() == static_cast<size_t>(kLastResultCode) + 1);
   return code < kNames.size() ? kNames[code] : "UNKNOWN_CODE";
 }

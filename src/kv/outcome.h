@@ -19,7 +19,7 @@ struct OperationResult {
   bool found = false;     ///< For get and delete: the key existed.
   Revision revision{};    ///< Revision of the write, or of the value read.
   WallTime expires_at{};  ///< For get; 0: never.
-  SharedBytes value{};    ///< For get; for add, the sum (counter.h).
+  SharedBytes value{};    ///< For get; for add, the sum (counter.h); for append, the key.
   friend bool operator==(const OperationResult&, const OperationResult&) = default;
 };
 

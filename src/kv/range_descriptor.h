@@ -60,6 +60,8 @@ struct RangeDescriptor {
   /// For compact feeds. They change often, so KvReader::descriptor() may have older ones.
   ChangeMarks marks{};
   WriteFences fences{};
+  /// The highest id that any log of the group has got (append.h). It changes often too.
+  uint64_t last_append = 0;
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -100,9 +102,15 @@ inline constexpr uint8_t kSavingLimitTag = 0x83;
 inline constexpr uint8_t kChangeMarksTag = 0x84;
 /// Begins the write fences, which precede the marks unless they are empty.
 inline constexpr uint8_t kWriteFencesTag = 0x85;
+/// Begins the id of the last append, which precedes the write fences unless it is 0.
+inline constexpr uint8_t kLastAppendTag = 0x86;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (descriptor.last_append != 0) {
+    out.u8(kLastAppendTag);
+    out.u64(descriptor.last_append);
+  }
   if (!descriptor.fences.empty()) {
     out.u8(kWriteFencesTag);
     descriptor.fences.encode(out);
@@ -150,6 +158,12 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.last_append = 0;
+  if (tag == kLastAppendTag) {
+    out.last_append = in.u64();
+    if (out.last_append == 0) return false;
+    tag = in.u8();
+  }
   out.fences = {};
   if (tag == kWriteFencesTag) {
     if (!out.fences.decode(in)) return false;
@@ -209,7 +223,8 @@ inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
 
 struct Transaction;
 /// The key whose range remembers the transaction, if it has an idempotency key. After a split the
-/// other keys may belong to another range.
+/// other keys may belong to another range, and this one is then its home. It is the tail of its
+/// log, or else its lowest contested key, or else its first key.
 std::string_view remembering_key(const Transaction& transaction);
 
 }  // namespace multiraft::kv

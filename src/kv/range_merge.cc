@@ -62,6 +62,7 @@ void absorb(const RangeDescriptor& right, LogIndex index, RangeDescriptor& left)
   left.restore.extend(right.restore);
   left.fences = left.fences.joined_with(right.fences);
   left.ticket_floor = std::max(left.ticket_floor, right.ticket_floor);
+  left.last_append = std::max(left.last_append, right.last_append);
   left.pins = left.pins.joined_with(right.pins);
   left.marks.absorb(right.marks);
   left.saved_through = std::max(left.saved_through, right.saved_through);

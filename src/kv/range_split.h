@@ -24,6 +24,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.restore = parent.restore.within(child.start, child.end);
   child.fences = parent.fences.within(child.start, child.end);
   child.ticket_floor = parent.ticket_floor;
+  child.last_append = parent.last_append;
   child.pins = parent.pins.within(child.start, child.end);
   child.marks = parent.marks.within(child.start, child.end, child.pins);
   child.saved_through = parent.saved_through;

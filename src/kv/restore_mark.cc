@@ -15,7 +15,11 @@ bool RestoreMark::closes(const CommandView& command) const {
   if (command.kind == CommandKind::kDeleteRange) return closes_span(command.key, command.end);
   // The steps that release locks name no keys here, so they always pass.
   if (command.kind != CommandKind::kTransaction && command.kind != CommandKind::kStep) return false;
-  const auto is_closed = [this](const auto& item) { return closes_key(item.key); };
+  const auto is_closed = [this](const Operation& operation) {
+    return operation.kind == Operation::Kind::kAppend
+               ? closes_span(operation.lowest_key(), operation.key)
+               : closes_key(operation.key);
+  };
   const auto compares_closed = [this](const Compare& compare) {
     return compare.is_count() ? closes_span(compare.key, compare.end) : closes_key(compare.key);
   };

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kv/append.h"
 #include "kv/command.h"
 #include "kv/transaction_rules.h"
 
@@ -96,8 +97,19 @@ Status check_limits(const Transaction& transaction) {
   if (counted > limits::kTransactionItemsMax) {
     return refuse("the counts of a transaction may total at most 1024 keys: use narrower spans");
   }
+  const Operation* const append = first_append(transaction);
+  if (append != nullptr && !(is_log_tail(append->key) && valid_key(append->key))) {
+    return refuse("the prefix of an append must have 1 to 4076 bytes");
+  }
   for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
     for (const Operation& operation : *branch) {
+      const bool appends = operation.kind == Operation::Kind::kAppend;
+      if (appends && operation.key != append->key) {
+        return refuse("a transaction can append to only one prefix");
+      }
+      if (operation.is_contested && (appends || operation.kind == Operation::Kind::kGet)) {
+        return refuse("only a put, a delete, an add or a max can be contested");
+      }
       MR_RETURN_IF_ERROR(add(operation.key, operation.value));
       if (!valid_ttl(operation.ttl_seconds)) return refuse("a ttl of more than 31536000 seconds");
       if (const std::string_view fault = fault_of_rule(operation); !fault.empty()) {

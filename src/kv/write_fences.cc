@@ -22,14 +22,16 @@ uint64_t first_id(std::span<const FenceMark> marks, const Predicate& matches) {
 
 bool is_written(const FenceMark& mark, const Transaction& transaction) {
   const auto writes = [&](const Operation& operation) {
-    return operation.kind != Operation::Kind::kGet && mark.contains(operation.key);
+    return operation.kind != Operation::Kind::kGet && operation.touches(mark.start, mark.end);
   };
   return std::ranges::any_of(transaction.then, writes) ||
          std::ranges::any_of(transaction.otherwise, writes);
 }
 
 bool is_used(const FenceMark& mark, const Transaction& transaction) {
-  const auto uses = [&](const Operation& operation) { return mark.contains(operation.key); };
+  const auto uses = [&](const Operation& operation) {
+    return operation.touches(mark.start, mark.end);
+  };
   const auto compares = [&](const Compare& compare) {
     return compare.is_count() ? mark.overlaps(compare.key, compare.end)
                               : mark.contains(compare.key);

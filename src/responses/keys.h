@@ -66,6 +66,17 @@ struct AddResult {
   }
 };
 
+template <class Storage>
+struct AppendResult {
+  typename Storage::String key{};
+  uint64_t etag = 0;
+
+  static void fields(auto& io, auto& self) {
+    io(kBytes, "key", self.key);
+    io(kDigits, "etag", self.etag);
+  }
+};
+
 struct MaxResult {
   static void fields(auto& /*io*/, auto& /*self*/) {}
 };
@@ -100,6 +111,7 @@ struct OperationResult {
   std::optional<MaxResult> max{};
   std::optional<DeleteResult> deletion{};
   std::optional<GetResult<Storage>> get{};
+  std::optional<AppendResult<Storage>> append{};
 
   static void fields(auto& io, auto& self) {
     io(kObject, "put", self.put);
@@ -107,6 +119,7 @@ struct OperationResult {
     io(kObject, "max", self.max);
     io(kObject, "delete", self.deletion);
     io(kObject, "get", self.get);
+    io(kObject, "append", self.append);
   }
 };
 
@@ -116,11 +129,14 @@ struct TransactionResult {
   bool succeeded = false;
   uint64_t index = 0;
   typename Storage::template List<OperationResult<Storage>> results;
+  std::optional<uint64_t> contested{};
 
   static void fields(auto& io, auto& self) {
     io(kFlag, "succeeded", self.succeeded);
     io(kDigits, "index", self.index);
     io(kObject, "results", self.results);
+    io(kCount, "contested", self.contested,
+       "The index of an operation of `then` whose key other transactions had locked");
   }
 };
 

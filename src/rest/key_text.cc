@@ -22,6 +22,9 @@ responses::OperationResult<Borrowed> result_response(const kv::OperationResult& 
     case kv::Operation::Kind::kPut:
       out.put = responses::PutResult{result.revision.value};
       break;
+    case kv::Operation::Kind::kAppend:
+      out.append = responses::AppendResult<Borrowed>{result.value.view(), result.revision.value};
+      break;
     case kv::Operation::Kind::kDelete:
       out.deletion = responses::DeleteResult{result.found};
       break;
@@ -109,12 +112,14 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
   out += "}\n";
 }
 
-void write_outcome(TextWriter& writer, const kv::Outcome& outcome) {
+void write_outcome(TextWriter& writer, const service::WriteAnswer& answer) {
+  const kv::Outcome& outcome = answer.outcome;
   const auto result_at = [&outcome](size_t i) { return result_response(outcome.results[i]); };
-  responses::write_json(writer, responses::TransactionResult<Borrowed>{
-                                    .succeeded = outcome.succeeded,
-                                    .index = outcome.revision.value,
-                                    .results = {outcome.results.size(), result_at}});
+  responses::write_json(
+      writer, responses::TransactionResult<Borrowed>{.succeeded = outcome.succeeded,
+                                                     .index = outcome.revision.value,
+                                                     .results = {outcome.results.size(), result_at},
+                                                     .contested = answer.contested});
   writer.text() += '\n';
 }
 

@@ -71,6 +71,8 @@ bool was_written(http::Exchange& exchange, const kv::Outcome& outcome) {
     case kv::ResultCode::kEnded:
     case kv::ResultCode::kRestoring:
     case kv::ResultCode::kWriteFenced:
+    case kv::ResultCode::kLogBlocked:
+    case kv::ResultCode::kLogDivided:
     case kv::ResultCode::kForgotten:  // The router turns these two into errors.
     case kv::ResultCode::kResponseDropped:
       break;

@@ -86,7 +86,7 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
   }
   if (!was_written(exchange, answer.outcome)) return;
   fill_charged_json(
-      exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); }, kOnlyReads);
+      exchange, [&](TextWriter& out) { write_outcome(out, answer); }, kOnlyReads);
 }
 
 void on_refresh(http::Exchange& exchange, const keyspace::RefreshAnswer& answer) {

@@ -3,7 +3,7 @@ mr_module(service
          admitted_write.h fence_gate.h trust_gate.h leader_gauge.h leader_transfer.h patience.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
-         health/backup_health.h range_survey.h
+         health/backup_health.h range_survey.h log_errors.h
          service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
          txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h

@@ -17,6 +17,10 @@ bool is_restricted(const Caller& caller) {
 
 void add_intervals(std::span<const kv::Operation> operations, std::vector<auth::Interval>& out) {
   for (const kv::Operation& operation : operations) {
+    if (operation.kind == kv::Operation::Kind::kAppend) {
+      out.push_back({auth::Role::kWriter, operation.lowest_key(), operation.key});
+      continue;
+    }
     const bool reads = operation.kind == kv::Operation::Kind::kGet;
     out.push_back(
         auth::Interval::key(reads ? auth::Role::kReader : auth::Role::kWriter, operation.key));

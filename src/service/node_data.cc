@@ -320,7 +320,10 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   if (heeds_locks(group, options)) awaited = awaited_by(query);
   // The other keys of a page have no locks at all.
   const bool is_exact = awaited && heeds_adds(group, options);
-  auto fetch = [this, group, ends_at_lock, is_exact, snapshot = options.snapshot,
+  const Effort effort = cheap ? Effort::kSomeKeys : Effort::kPoolOnly;
+  const auto whole_page =
+      ends_at_lock && heeds_adds(group, options) ? std::make_shared<WholePage>() : nullptr;
+  auto fetch = [this, group, ends_at_lock, is_exact, whole_page, snapshot = options.snapshot,
                 query = std::move(query)](const Account& account, const kv::KvReader& reader,
                                           kv::ReadTier tier) -> Result<ScanAnswer> {
     // Reserve memory before reading, because the size of the page is unknown.
@@ -342,6 +345,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.fence_token = query.fence_token;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
+    if (whole_page) MR_RETURN_IF_ERROR(whole_page->measure(reader, request, *page));
     // A restore may have begun while this read was waiting.
     if (reader.descriptor().restore.closes_span(query.start, query.end))
       return closed_keys_status();
@@ -353,9 +357,20 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     if (!read.charge) return admission::no_memory();
     return read;
   };
+  if (whole_page) {
+    done = [this, account = caller.account, group, effort, fetch, whole_page,
+            done = std::move(done)](Reply<ScanAnswer> cut) mutable {
+      Selectors keys = whole_page->take_keys();
+      if (!cut.is_ok() || !keys) return done(std::move(cut));
+      Callback<void(Reply<ScanAnswer>)> better =
+          [cut = std::move(cut), done = std::move(done)](Reply<ScanAnswer> whole) mutable {
+            done(std::move(whole.is_ok() || whole.error().reason == kAtLeader ? whole : cut));
+          };
+      read_in_turn(account, group, std::move(keys), effort, std::move(fetch), std::move(better));
+    };
+  }
   auto read = [this, account = caller.account, group, options, awaited = std::move(awaited),
-               takes_turn = is_exact && ends_at_lock, fetch = std::move(fetch),
-               effort = cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
+               takes_turn = is_exact && ends_at_lock, fetch = std::move(fetch), effort,
                done = std::move(done)](const host::ReadPermit& permit) mutable {
     if (permit.status && takes_turn && has_adds(permit, awaited->first)) {
       return read_in_turn(account, group, selectors_of({{awaited->first}}), effort,

@@ -16,6 +16,7 @@
 #include "service/admitted_write.h"
 #include "service/authorization.h"
 #include "service/fence_gate.h"
+#include "service/log_errors.h"
 #include "service/loss_gate.h"
 #include "service/node_reading.h"
 #include "service/replies.h"
@@ -155,6 +156,8 @@ void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDon
   if (outcome->code == kv::ResultCode::kWriteFenced) {
     return refuse_at_fence(context_, executor_, group, outcome->revision.value, std::move(done));
   }
+  if (outcome->code == kv::ResultCode::kLogBlocked) return done({log_blocked_error(), position});
+  if (outcome->code == kv::ResultCode::kLogDivided) return done({log_divided_error(), position});
   // Above the index where revisions go on from those of another log.
   const LogIndex revision(outcome->revision.value);
   const LogIndex reached = is_range_group(group) ? revision : std::max(position.index, revision);

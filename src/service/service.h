@@ -123,6 +123,9 @@ using cluster::RangeStats;
 
 struct WriteAnswer {
   kv::Outcome outcome;
+  /// For a transaction across ranges: the index of an operation of `then` whose key others had
+  /// locked. Later transactions are faster if they mark it with kv::Operation::is_contested.
+  std::optional<uint32_t> contested{};
 };
 
 struct ReadAnswer {

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "keyspace/txn/ending.h"
+#include "kv/append.h"
 #include "kv/range_descriptor.h"
 #include "service/txn/refutation.h"
 
@@ -37,7 +38,8 @@ Plan::Plan(admission::Account its_account, SharedBytes encoded, env::MonotonicTi
       command(bytes),
       transaction(transaction_of(command)),
       claims(kv::claims_of(transaction)),
-      home(kv::remembering_key(transaction)) {}
+      home(kv::remembering_key(transaction)),
+      appends(kv::first_append(transaction) != nullptr) {}
 
 // The command is copied when it is decoded, and again into the steps. Each item is decoded, is
 // listed among the claims, and has a place for its result.
@@ -54,20 +56,20 @@ int64_t decide_overdue_ns(const RangeCaller& ranges) {
   return ranges.peers.time_limit_ns(200 * env::kMillisecond, 3);
 }
 
-bool may_be_short(RangeCaller& ranges, const Plan& plan) {
+bool may_be_short(const Plan& plan) {
   // Only an idempotency key recovers the response of a lost decide. One that this node made up
-  // would displace those of clients.
-  if (plan.transaction.token.empty() || !plan.transaction.writes() ||
-      plan.bytes.size() > kShortBytesMax) {
-    return false;
-  }
+  // would displace those of clients, so only appends get one.
+  return !plan.transaction.token.empty() && plan.transaction.writes() &&
+         (plan.appends || plan.bytes.size() <= kShortBytesMax);
+}
+
+bool is_home_doubtful(RangeCaller& ranges, const Plan& plan) {
   const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
-  if (!home) return false;
+  if (!home) return true;
   const auto awaited = ranges.awaited_homes.find(home->id);
-  if (awaited != ranges.awaited_homes.end() &&
-      ranges.clock.now() - awaited->second > decide_overdue_ns(ranges))
-    return false;
-  return !is_majority_silent(ranges, home->id);
+  return (awaited != ranges.awaited_homes.end() &&
+          ranges.clock.now() - awaited->second > decide_overdue_ns(ranges)) ||
+         is_majority_silent(ranges, home->id);
 }
 
 Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
@@ -208,6 +210,7 @@ void Attempt::answered(const Piece& piece, RangeReply reply) {
   kv::Outcome& outcome = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
   if (outcome.code == kv::ResultCode::kLocked) {
     contested_ = piece;
+    contested_key_ = outcome.results.empty() ? SharedBytes() : outcome.results.front().value;
     return end_with(End::kConflict);
   }
   if (outcome.code == kv::ResultCode::kFenced) return end_with(End::kFenced);

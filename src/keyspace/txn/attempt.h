@@ -32,6 +32,7 @@ struct Plan {
   const kv::Transaction& transaction;
   const std::vector<kv::Claim> claims;
   const std::string_view home;
+  const bool appends;  ///< Only a short attempt can do that.
   Borders borders;
   bool fails_early = false;  ///< See kv::Step.
   uint64_t reservation = 0;  ///< See Caller.
@@ -43,9 +44,10 @@ inline constexpr size_t kShortBytesMax = limits::kMiB;
 /// How long a short attempt waits for a sign of its home's majority.
 int64_t decide_overdue_ns(const RangeCaller& ranges);
 
+bool may_be_short(const Plan& plan);
 /// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
 /// as long as the home has no majority, so it is not made if that is likely.
-bool may_be_short(RangeCaller& ranges, const Plan& plan);
+bool is_home_doubtful(RangeCaller& ranges, const Plan& plan);
 
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
@@ -85,6 +87,10 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const service::KeyRange& failed_range() const { return failed_range_; }
   /// After kConflict: the keys that it could not get.
   const Piece& contested() const { return contested_; }
+  /// The one among them at which it has stopped; empty if the range has not said that.
+  std::string_view contested_key() const { return contested_key_.view(); }
+  /// For a short attempt: the keys that its decide step uses.
+  const Piece& at_home() const { return at_home_; }
   /// After kLocked: the answer for the client, without its revision.
   kv::Outcome take_outcome();
   /// Instead of that for a short attempt: its kDecide, without an idempotency key. The step points
@@ -120,6 +126,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   service::Error error_;
   service::KeyRange failed_range_;
   Piece contested_;
+  SharedBytes contested_key_;
 
   std::vector<kv::TxnPart> parts_;
   bool succeeded_ = true;

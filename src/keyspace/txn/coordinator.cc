@@ -1,4 +1,6 @@
 // A transaction whose keys are in several ranges takes a two-phase commit (README.md).
+// This file is long because it has all transitions of one state machine, whose safety depends on
+// every way from one attempt to the next.
 //
 // A transaction is applied if and only if a commit step finds its record pending. The coordinator
 // may start a new attempt only while it knows that no earlier one can commit:
@@ -8,7 +10,9 @@
 //
 // The first attempt is usually a short one, in which a decide step takes the place of the begin and
 // the commit. It has an idempotency key and a stamp. Later attempts have the same ones, so they may
-// start even if the decide got no response.
+// start even if the decide got no response. An attempt that begins locks the home, where it refuses
+// the decide steps of others. So the next attempt is short too, unless it has to wait for locks in
+// other ranges. Otherwise one disturbance would keep all writers of a busy home in a line.
 //
 // A transaction that only reads, or whose comparisons fail, usually needs no attempt at all.
 
@@ -22,6 +26,7 @@
 #include "base/assert.h"
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/txn/attempt.h"
 #include "keyspace/txn/ending.h"
@@ -33,6 +38,9 @@
 namespace multiraft::keyspace {
 namespace {
 
+/// After so many short attempts have failed, one that waits in ascending order ensures progress.
+constexpr int kShortAttemptsMax = 6;
+
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
   Coordination(RangeCaller& ranges, const Caller& caller, std::shared_ptr<Plan> plan,
@@ -43,7 +51,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
         plan_(std::move(plan)),
         done_(std::move(done)),
         retry_(ranges.retry_for(caller.account)),
-        mode_(may_be_short(ranges, *plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce) {}
+        mode_(may_be_short(*plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce) {}
 
   void begin() {
     const kv::Transaction& transaction = plan_->transaction;
@@ -68,6 +76,30 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void start() {
+    if (plan_->appends) mode_ = Attempt::Mode::kShort;
+    if (mode_ == Attempt::Mode::kShort && is_home_doubtful(ranges_, *plan_)) {
+      if (plan_->appends) return start_if_home_responds();
+      mode_ = Attempt::Mode::kAtOnce;
+    }
+    start_attempt();
+  }
+
+  void start_if_home_responds() {
+    probe_range(ranges_, plan_->account, std::string(plan_->home),
+                [self = shared_from_this()](bool has_majority) {
+                  if (!has_majority) return self->again(home_is_silent());
+                  self->ranges_.awaited_homes.erase(self->home_range());
+                  self->start_attempt();
+                });
+  }
+
+  /// Makes the next attempt short, unless too many have failed.
+  bool stay_short() {
+    if (++short_failures_ < kShortAttemptsMax) mode_ = Attempt::Mode::kShort;
+    return mode_ == Attempt::Mode::kShort;
+  }
+
+  void start_attempt() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
     MR_ASSERT_MSG(attempt_ == nullptr, "the previous attempt was not released");
     Transactions::Attempt running = shared_.start(ranges_.new_number(), plan_->account);
@@ -94,12 +126,31 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     const service::Error error = attempt_->error();
     failed_range_ = attempt_->failed_range();
     const Piece contested = attempt_->contested();
+    const Piece at_home = attempt_->at_home();
+    if (end == Attempt::End::kConflict) note_contested(attempt_->contested_key());
+    if (end == Attempt::End::kFenced && attempt_->is_short()) mode_ = Attempt::Mode::kShort;
     attempt_->is_short() ? drop() : release(nullptr);
-    if (end == Attempt::End::kConflict && mode_ == Attempt::Mode::kInOrder &&
+    if (end == Attempt::End::kConflict && (mode_ == Attempt::Mode::kInOrder || plan_->appends) &&
         can_read_parts(ranges_)) {
-      return queue_for(contested);
+      return queue_for(contested, at_home);
     }
     retry_or_fail(end, error);
+  }
+
+  /// The client can make this key the home of its next transactions. It does not help an append.
+  void note_contested(std::string_view key) {
+    if (plan_->appends || !has_contested_keys()) return;
+    const auto claim = std::ranges::find(plan_->claims, key, &kv::Claim::start);
+    if (claim == plan_->claims.end() || claim->mode != kv::LockMode::kWrite) return;
+    const std::vector<kv::Operation>& then = plan_->transaction.then;
+    const auto write = std::ranges::find_if(then, [key](const kv::Operation& each) {
+      return each.key == key && each.kind != kv::Operation::Kind::kGet;
+    });
+    if (write != then.end()) contested_ = static_cast<uint32_t>(write - then.begin());
+  }
+
+  bool has_contested_keys() const {
+    return has_feature(ranges_.peers.cluster_version(), Feature::kContestedKeys);
   }
 
   void retry_or_fail(Attempt::End end, const service::Error& error = {}) {
@@ -116,7 +167,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     }
     // The first attempt locks all ranges at once, and cannot wait because that could deadlock.
     // Later attempts lock in ascending order and wait in the queues, so they do not starve.
-    if (end == Attempt::End::kConflict &&
+    if (end == Attempt::End::kConflict && !plan_->appends &&
         std::exchange(mode_, Attempt::Mode::kInOrder) != Attempt::Mode::kInOrder) {
       MR_COVERAGE("transaction meets a lock and starts again in order");
       ++shared_.repeated;
@@ -143,14 +194,17 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     }
   }
 
-  /// The keys are reserved by others. The transaction waits for its turn without any lock, and the
-  /// next attempt then finds them free. From the second time on it reserves all of its keys, or it
-  /// could lose its turn in one range whenever it waits in another.
-  void queue_for(const Piece& piece) {
+  /// The keys are reserved or locked by others. The transaction waits for its turn without any
+  /// lock, and the next attempt then finds them free. From the second time on it reserves all of
+  /// its keys, or it could lose its turn in one range whenever it waits in another. `at_home` has
+  /// the keys that the next attempt writes without locks.
+  void queue_for(const Piece& piece, const Piece& at_home) {
     MR_COVERAGE("transaction gives way to a reservation");
     end_own_reservation();
     const Piece keys = ++times_given_way_ == 1 ? piece : Piece{{}, std::string(kv::keyspace_end())};
-    reserve_piece(ranges_, *plan_, keys, [self = shared_from_this()](uint64_t reservation) {
+    // A short attempt cannot wait, so an add without room gets its counter only in this way.
+    const TurnModes modes{at_home, plan_->appends && times_given_way_ > 1};
+    reserve_piece(ranges_, *plan_, keys, modes, [self = shared_from_this()](uint64_t reservation) {
       self->plan_->reservation = reservation;
       if (reservation != 0 && self->times_given_way_ <= 2) self->retry_.progress();
       self->again({StatusCode::kUnavailable,
@@ -234,6 +288,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   /// just shown its majority, it is asked for that while the other ranges are locked.
   void ask_home() {
     asked_home_at_ = ranges_.clock.now();
+    home_ = Home::kConfirmed;
     if (!can_read_parts(ranges_) || ranges_.recent.has_majority(home_range(), asked_home_at_))
       return;
     home_ = Home::kAsked;
@@ -247,7 +302,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (home_ == Home::kDoubtful) {
       MR_COVERAGE("short attempt gives up on its home");
       drop();
-      return start();
+      return plan_->appends ? again(home_is_silent()) : start();
     }
     home_ = Home::kAwaited;
     // The home has also had the time of the lock steps. That time is no measure of its distance,
@@ -267,16 +322,21 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void decide() {
     kv::Step step = attempt_->take_decide();
-    if (step.answer.size() > kShortBytesMax) {
+    if (step.answer.size() > kShortBytesMax && !plan_->appends) {
       drop();
       return start();
+    }
+    identify(step);
+    SharedBytes command = kv::encode_step(step);
+    if (command.size() + sizeof(kv::WallTime) > limits::kProposalBytesMax) {
+      drop();
+      return refuse_size();
     }
     if (const auto home = ranges_.service.ranges().find(plan_->home)) {
       ranges_.awaited_homes.try_emplace(home->id, ranges_.clock.now());
     }
-    identify(step);
     send_step(
-        ranges_, plan_->account, plan_->home, kv::encode_step(step),
+        ranges_, plan_->account, plan_->home, std::move(command),
         [self = shared_from_this(), stamp = *step.stamp](RangeReply reply) {
           reply.is_ok() ? self->decided(std::move(reply)) : self->decide_failed(reply, stamp);
         },
@@ -296,6 +356,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       plan_->borders.insert({reply.range.start, reply.range.end});
       ranges_.awaited_homes.erase(reply.range.id);
     }
+    if (error.code == StatusCode::kConflict) ranges_.awaited_homes.erase(reply.range.id);
     // A home that has not accepted the step would not accept an abort either, and needs none.
     error.code == StatusCode::kUnavailable && !has_moved ? drop() : release(nullptr);
     retry_or_fail(Attempt::End::kError, error);
@@ -315,15 +376,31 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       MR_COVERAGE("decide step has a void ticket");
       shared_.note_ticket_floor(outcome_.revision.value, ranges_.clock);
       release(nullptr);
+      if (!stay_short() && plan_->appends) return again(given_up());
       ++shared_.repeated;
       return start();
     }
     // The home has voided the ticket, or has not proposed the step because of a reservation.
+    const Piece at_home = attempt_->at_home();
     drop();
     if (code == kv::ResultCode::kAddFailed) return succeed(reply);
     if (code == kv::ResultCode::kTooLarge) return refuse_size();
-    retry_or_fail(code == kv::ResultCode::kFenced ? Attempt::End::kFenced
-                                                  : Attempt::End::kConflict);
+    if (code == kv::ResultCode::kFenced) {
+      mode_ = Attempt::Mode::kShort;
+      return retry_or_fail(Attempt::End::kFenced);
+    }
+    if (can_read_parts(ranges_) && (plan_->appends || (may_share_home() && stay_short()))) {
+      MR_COVERAGE("decide step waits for its turn without locks");
+      return queue_for(at_home, at_home);
+    }
+    retry_or_fail(Attempt::End::kConflict);
+  }
+
+  /// If the transaction compares its home, whoever holds that key will probably make it fail. An
+  /// attempt that waits in the queue learns that at once.
+  bool may_share_home() const {
+    return has_contested_keys() &&
+           !std::ranges::contains(plan_->transaction.compares, plan_->home, &kv::Compare::key);
   }
 
   // -- The second phase of an attempt that has begun.
@@ -469,6 +546,12 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
             "the transaction took so long that other nodes have aborted it"};
   }
 
+  static service::Error home_is_silent() {
+    return {StatusCode::kUnavailable,
+            "the range at the end of the log has not responded: try again. /v1/health shows the "
+            "ranges without a majority"};
+  }
+
   /// A cut has refused or ended the attempt. The time that the transaction has waited in queues
   /// since an earlier cut must not count against its retries, or its client would get an error.
   void forgive_cut() {
@@ -490,7 +573,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     ++shared_.completed;
     if (!outcome_.succeeded) ranges_.recent.note_contention(home_range(), ranges_.clock.now());
     outcome_.revision = outcome_of(reply).revision;
-    done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome_)}), reply.position}, reply.range},
+    done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome_), contested_}), reply.position},
+            reply.range},
            {}});
   }
 
@@ -534,9 +618,11 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   env::MonotonicTime last_cut_;
   int cuts_ = 0;
   int times_given_way_ = 0;
-  service::KeyRange failed_range_;  ///< The last one that has returned an error.
-  bool is_unsure_ = false;          ///< A commit has got no answer.
-  bool may_have_decided_ = false;   ///< A decide step has got no response.
+  int short_failures_ = 0;
+  std::optional<uint32_t> contested_;  ///< See service::WriteAnswer.
+  service::KeyRange failed_range_;     ///< The last one that has returned an error.
+  bool is_unsure_ = false;             ///< A commit has got no answer.
+  bool may_have_decided_ = false;      ///< A decide step has got no response.
 };
 
 }  // namespace

@@ -106,7 +106,7 @@ void look_for_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& pl
 }
 
 void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
-                   Callback<void(uint64_t)> done) {
+                   const TurnModes& modes, Callback<void(uint64_t)> done) {
   // The reservation must last until the next attempt has brought its step.
   const auto attempt_ms = static_cast<uint32_t>(
       std::min<int64_t>(ranges.peers.time_limit_ns(500 * env::kMillisecond, 4) / env::kMillisecond,
@@ -117,8 +117,13 @@ void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
   ReadOrder order{plan.account, {}, ReadOrder::Goal::kRecent, turn};
   for (const kv::Claim& claim : plan.claims) {
     if (!piece.has(claim.start, claim.span_end)) continue;
+    kv::LockMode mode = claim.mode;
+    if (mode == kv::LockMode::kAdd && modes.excludes_adds) mode = kv::LockMode::kWrite;
+    if (mode != kv::LockMode::kRead && !claim.is_span() && modes.unlocked.has(claim.start)) {
+      mode = kv::LockMode::kPassing;
+    }
     order.selectors.push_back({std::max(std::string(claim.start), piece.start),
-                               std::min(std::string(claim.span_end), piece.end), 1, 0, claim.mode});
+                               std::min(std::string(claim.span_end), piece.end), 1, 0, mode});
   }
   read_ranges(ranges, std::move(order),
               [id = turn.id, done = std::move(done)](const ReadResult& result) mutable {

@@ -21,9 +21,15 @@ void confirm_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& pla
 /// the locks that they have on the compared keys.
 void look_for_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& plan, Evaluated done);
 
+/// How a reservation differs from the locks that the transaction would take.
+struct TurnModes {
+  Piece unlocked;              ///< Its writes of these keys take no locks, and share their turn.
+  bool excludes_adds = false;  ///< Its other adds need their counters for themselves.
+};
+
 /// Queues for the transaction's keys within the piece. `done` gets the id of a reservation that
 /// lasts for one attempt; 0 if there is none.
 void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
-                   Callback<void(uint64_t)> done);
+                   const TurnModes& modes, Callback<void(uint64_t)> done);
 
 }  // namespace multiraft::keyspace

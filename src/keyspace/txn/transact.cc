@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "base/feature.h"
@@ -10,7 +11,9 @@
 #include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/coordinator.h"
+#include "keyspace/txn/log_joiner.h"
 #include "keyspace/txn/read_rounds.h"
+#include "kv/append.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -42,6 +45,15 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
 
 void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCaller::Done done) {
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
+  // Only a decide step can append, and it needs an idempotency key.
+  if (plan->appends && plan->transaction.token.empty()) {
+    const std::string token =
+        "append " + to_string(ranges.service.node()) + " " + std::to_string(ranges.new_number());
+    kv::Transaction keyed = plan->transaction;
+    keyed.token = token;
+    caller.first_attempt_ms = 0;
+    plan = std::make_shared<Plan>(caller.account, kv::encode_transaction(keyed), plan->asked);
+  }
   Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());
   if (!memory) {
     ++ranges.options.transactions->failed;
@@ -63,6 +75,32 @@ void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCa
   run_plan(ranges, caller, std::move(plan), std::move(done));
 }
 
+/// `command` is that of `transaction`.
+void send_transaction(RangeCaller& ranges, const Caller& caller, const kv::Transaction& transaction,
+                      SharedBytes command, RangeCaller::Done done) {
+  RangeRequest request = transaction_request(transaction, command);
+  // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
+  if (request.lowest_key == request.highest_key || ranges.options.transactions == nullptr) {
+    return call_once(ranges, caller, std::move(request), std::move(done));
+  }
+  // Sending the request to its first range would only look up the idempotency key. The commit does
+  // that too, so a transaction that is known to cross ranges skips this round trip.
+  if (!request.token.empty()) {
+    const std::optional<service::KeyRange> range = find_range(ranges.service.ranges(), request);
+    if (range && crosses(*range, request)) {
+      return coordinate(ranges, caller, std::move(command), std::move(done));
+    }
+  }
+  call_once(ranges, caller, std::move(request),
+            [&ranges, caller, command = std::move(command),
+             done = std::move(done)](RangeReply reply) mutable {
+              if (!reply.is_ok() && reply.error().reason == kCrossRange) {
+                return coordinate(ranges, caller, std::move(command), std::move(done));
+              }
+              done(std::move(reply));
+            });
+}
+
 }  // namespace
 
 void Router::transact(const Caller& caller, const kv::Transaction& transaction,
@@ -80,34 +118,24 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   // A coordinator would mistake the refusal of its steps for an upgrade that is about to end.
   if (kv::is_strict(command) && !has_feature(version, Feature::kStrictPuts)) {
     return done({{service::Error{StatusCode::kUnsupported,
-                                 "at_most, at_least, delete_at_zero and max need cluster version "
-                                 "7, and the cluster is at " +
+                                 "append, max, at_most, at_least, delete_at_zero and contested "
+                                 "need cluster version 7, and the cluster is at " +
                                      std::to_string(version) + MR_UPGRADE_ADVICE}}});
   }
   RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
     done(reply_as<service::WriteAnswer>(std::move(reply)));
   };
-  RangeRequest request = transaction_request(transaction, command);
-  // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
-  if (request.lowest_key == request.highest_key || ranges_->options.transactions == nullptr) {
-    return call_once(*ranges_, allowed, std::move(request), std::move(respond));
+  const kv::Operation* const append = kv::first_append(transaction);
+  if (append == nullptr) {
+    return send_transaction(*ranges_, allowed, transaction, std::move(command), std::move(respond));
   }
-  // Sending the request to its first range would only look up the idempotency key. The commit does
-  // that too, so a transaction that is known to cross ranges skips this round trip.
-  if (!request.token.empty()) {
-    const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
-    if (range && crosses(*range, request)) {
-      return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
-    }
-  }
-  call_once(*ranges_, allowed, std::move(request),
-            [this, allowed, command = std::move(command),
-             respond = std::move(respond)](RangeReply reply) mutable {
-              if (!reply.is_ok() && reply.error().reason == kCrossRange) {
-                return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
-              }
-              respond(std::move(reply));
-            });
+  append_across_boundaries(
+      *this, *ranges_, allowed.account, std::string(append->lowest_key()),
+      [this, allowed, command = std::move(command)](RangeCaller::Done sent) {
+        const ClientCommand decoded(command);
+        send_transaction(*ranges_, allowed, decoded.view()->transaction, command, std::move(sent));
+      },
+      std::move(respond));
 }
 
 }  // namespace multiraft::keyspace

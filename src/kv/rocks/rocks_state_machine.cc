@@ -215,11 +215,13 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
       descriptor_.saving_limit_bytes != before_it.saving_limit_bytes;
   // These change too often to give readers a new descriptor each time.
   const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor ||
+                             descriptor_.last_append != before_it.last_append ||
                              descriptor_.saved_through != before_it.saved_through ||
                              descriptor_.marks != before_it.marks;
   state_->applied.position.descriptor.marks = descriptor_.marks;
   state_->applied.position.descriptor.saved_through = descriptor_.saved_through;
   state_->applied.position.descriptor.ticket_floor = descriptor_.ticket_floor;
+  state_->applied.position.descriptor.last_append = descriptor_.last_append;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
     state_->applied.further = layout_.further;

@@ -59,6 +59,7 @@ RangeDescriptor descriptor_for_backup(RangeDescriptor descriptor) {
   descriptor.restore = {};
   descriptor.fences = {};
   descriptor.ticket_floor = 0;
+  descriptor.last_append = 0;
   descriptor.pins = {};
   descriptor.marks = {};
   descriptor.saved_through = {};

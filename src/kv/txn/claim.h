@@ -16,8 +16,11 @@ enum class LockMode : uint8_t {
   kRead,   ///< For comparisons, gets and counts.
   kAdd,    ///< For a key that is used only by adds with Operation::hides_sum.
   kWrite,  ///< For everything else, and for all locks of steps without Step::shares.
+  /// Only for the reservation of a key that will be written without a lock. It keeps locks away,
+  /// but no such write. It needs Feature::kContestedKeys.
+  kPassing,
 };
-constexpr LockMode last_of(LockMode) { return LockMode::kWrite; }
+constexpr LockMode last_of(LockMode) { return LockMode::kPassing; }
 
 constexpr bool are_compatible(LockMode a, LockMode b) { return a == b && a != LockMode::kWrite; }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kv/append.h"
 #include "kv/applier.h"
 #include "kv/counter.h"
 #include "kv/txn/shared_refusal.h"
@@ -33,7 +34,7 @@ Result<Outcome> DryRun::run_for_lock(const std::vector<Claim>& claims) {
   return take_outcome();
 }
 
-Result<Outcome> DryRun::run_for_decision() {
+Result<Outcome> DryRun::run_for_decision(uint64_t append_id) {
   if (step_.decision.succeeded) {
     const Result<bool> succeeded = reads_.all_hold(step_.part.compares);
     if (!succeeded) return succeeded.status();
@@ -45,7 +46,9 @@ Result<Outcome> DryRun::run_for_decision() {
   Outcome others = *decode_outcome({0, SharedBytes::copy_of(step_.answer)}, {});
   auto other = others.results.begin();
   for (const char place : step_.places) {
-    if (place == Step::kAtHome[branch]) {
+    if (place == Step::kAtHome[branch] && own->kind == Operation::Kind::kAppend) {
+      append(*own++, branch, append_id);
+    } else if (place == Step::kAtHome[branch]) {
       MR_RETURN_IF_ERROR(run_operation(*own++, branch));
     } else if (place == Step::kElsewhere[branch]) {
       reads_.count_answered(outcome_.results.emplace_back(std::move(*other++)).value.size());
@@ -99,6 +102,14 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
     effect = deletion;
   }
   return Status::ok();
+}
+
+void DryRun::append(const Operation& operation, size_t branch, uint64_t id) {
+  const SharedBytes& key = appended_keys_.emplace_back(
+      SharedBytes::copy_of(log_key(operation.lowest_key(), id, appended_keys_.size())));
+  effects_[key.view()][branch] = {Effect::Kind::kPut,
+                                  expiry_after(step_.time, operation.ttl_seconds), operation.value};
+  outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision, .value = key});
 }
 
 /// A failure does not refuse the lock, because the transaction may take the other branch.

@@ -27,7 +27,7 @@ class DryRun {
   /// decide which one is taken. `claims` has the keys of the part, with the modes of their locks.
   Result<Outcome> run_for_lock(const std::vector<Claim>& claims);
   /// The response to the whole transaction of a kDecide.
-  Result<Outcome> run_for_decision();
+  Result<Outcome> run_for_decision(uint64_t append_id);
 
   /// What keeps the response to a lock true. A count that is exceeded needs its span only through
   /// the first surplus key, so no span lock covers more keys than a transaction may count.
@@ -39,6 +39,7 @@ class DryRun {
   Status run_operation(const Operation& operation, size_t branch);
   /// Returns true if the add deletes the key, which it leaves to the caller.
   bool add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect);
+  void append(const Operation& operation, size_t branch, uint64_t id);
   Status add_later(const Operation& operation, Effect& effect);
   Outcome take_outcome();
 
@@ -50,6 +51,7 @@ class DryRun {
   Transaction counts_;
   std::deque<std::string> ends_;  ///< Of the counts that were shortened.
   std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.
+  std::deque<SharedBytes> appended_keys_;
 };
 
 }  // namespace multiraft::kv

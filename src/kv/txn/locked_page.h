@@ -35,7 +35,8 @@ class PageBeforeLock {
   /// What is to be read.
   const ScanRequest& request() const { return request_; }
   ScanPage lead_on(ScanPage page) const {
-    if (!page.next) page.next = border_;
+    page.is_cut = !page.next && border_;
+    if (page.is_cut) page.next = border_;
     return page;
   }
 

@@ -38,8 +38,9 @@ template <class Io, MaybeConst<Selector> T>
 void fields(Io& io, T& keys) {
   io(keys.start, keys.span_end, keys.keys_max, keys.value_bytes_max, keys.mode);
   io.require(valid_key(keys.start) && keys.keys_max <= Selector::kKeysMax);
-  io.require(!keys.is_span() || (keys.start < keys.span_end && keys.mode != LockMode::kAdd &&
-                                 keys.span_end.size() <= limits::kKeyBytesMax + 1));
+  io.require(!keys.is_span() ||
+             (keys.start < keys.span_end && keys.mode != LockMode::kAdd &&
+              keys.mode != LockMode::kPassing && keys.span_end.size() <= limits::kKeyBytesMax + 1));
 }
 
 /// Joined claims, which point into the selectors.

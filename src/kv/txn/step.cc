@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/field_codec.h"
+#include "kv/append.h"
 #include "kv/command_format.h"
 #include "kv/range_descriptor.h"
 
@@ -77,6 +78,8 @@ bool is_well_formed(const Step& step) {
   if (!step.token.empty() && step.kind != Step::Kind::kCommit && step.kind < Step::Kind::kDecide) {
     return false;
   }
+  // An id from a lock would not do, because locks finish in any order.
+  if (step.takes_locks() && first_append(step.part) != nullptr) return false;
   const bool has_home = !step.id.home.empty();
   switch (step.kind) {
     case Step::Kind::kLock:

@@ -89,8 +89,9 @@ struct Step {
     kUncut = 8,
     /// Executes the home's `part` without locks, and commits a transaction with a ticket whose
     /// other parts are locked. Answers like the whole transaction. Unless it commits, it aborts:
-    /// kLocked, kFenced, kTooLarge, kAddFailed, or kEnded with the ticket floor as its revision.
-    /// It needs a `token` and a `stamp`, and treats them like kCommit.
+    /// kLocked, kFenced, kTooLarge, kAddFailed, kLogBlocked, kLogDivided, or kEnded with the ticket
+    /// floor as its revision. It needs a `token` and a `stamp`, and treats them like kCommit. No
+    /// other step can append.
     kDecide = 9,
     /// Stores `answer`, in which the comparisons have failed, as the response to `token`, and
     /// returns it. A known token gets its first response instead. It needs a `stamp` and no lock.

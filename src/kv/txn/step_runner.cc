@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/append.h"
 #include "kv/counter.h"
 #include "kv/row_keys.h"
 #include "kv/txn/dry_run.h"
@@ -353,8 +354,12 @@ Result<Outcome> StepRunner::decide() {
   } else if (!standing_fence()) {
     const Result<bool> is_locked = meets_lock(rows_, step_.part);
     if (!is_locked) return is_locked.status();
-    outcome =
-        *is_locked ? Result<Outcome>(answer(ResultCode::kLocked)) : dry_run.run_for_decision();
+    const Result<ResultCode> obstacle =
+        *is_locked ? Result<ResultCode>(ResultCode::kLocked)
+                   : take_append_id(step_.part, step_.time, descriptor_, rows_);
+    if (!obstacle) return obstacle.status();
+    outcome = *obstacle == ResultCode::kApplied ? dry_run.run_for_decision(descriptor_.last_append)
+                                                : Result<Outcome>(answer(*obstacle));
   }
   if (!outcome) return outcome;
   if (outcome->code != ResultCode::kApplied) {

@@ -18,6 +18,8 @@ constexpr size_t kYieldedSpansMax = 16;
 bool is_passing(const LockLines::Request& request) { return request.kind == LineKind::kPassing; }
 
 bool is_conflict(bool is_one_passing, kv::LockMode one, bool is_other_passing, kv::LockMode other) {
+  is_one_passing |= one == kv::LockMode::kPassing;
+  is_other_passing |= other == kv::LockMode::kPassing;
   return !kv::are_compatible(one, other) && !(is_one_passing && is_other_passing);
 }
 
@@ -25,7 +27,8 @@ bool is_covered(const kv::Claim& claim, std::span<const kv::Claim> held) {
   const auto above = std::ranges::upper_bound(held, claim.start, {}, &kv::Claim::start);
   if (above == held.begin()) return false;
   const kv::Claim& other = *std::prev(above);
-  return (other.mode == claim.mode || other.mode == kv::LockMode::kWrite) &&
+  return (other.mode == claim.mode || other.mode == kv::LockMode::kWrite ||
+          other.mode == kv::LockMode::kPassing) &&
          claim.behind() <= other.behind();
 }
 

@@ -236,7 +236,7 @@ void LockQueue::cover_reserved(Range& range, const Entry& entry, bool adds) {
   if (!entry.is_reservation()) return;
   if (reservations_ != nullptr) adds ? ++*reservations_ : --*reservations_;
   for (const kv::Claim& claim : entry.place.claims) {
-    if (claim.mode == kv::LockMode::kAdd) continue;
+    if (claim.mode == kv::LockMode::kAdd || claim.mode == kv::LockMode::kPassing) continue;
     adds ? range.reserved.add(claim.start, claim.behind())
          : range.reserved.remove(claim.start, claim.behind());
   }
@@ -349,8 +349,23 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
     const bool gives_way = request.id && request.awaited() != nullptr &&
                            now - place->arrival > kReservedWaitNs &&
                            range.long_reserved.contains(*request.awaited());
-    if (!place->command.may_wait || gives_way) {
-      answer(range, place, with_outcome({.code = kv::ResultCode::kLocked, .revision = {}}));
+    // The turn of a read soon ends, and a refusal would make the transaction take a slower way with
+    // longer locks. This wait is out of order, so its time limit must break any deadlock.
+    const auto waits_for_reads = [&] {
+      const auto is_read = [](const Entry& other) { return other.keys && !other.is_reservation(); };
+      const auto is_taken = [&](const kv::Claim& claim) {
+        return locks.is_locked(claim) || range.reserved.first_in(claim.start, claim.behind());
+      };
+      return request.id && now - place->arrival < 2 * commit_allowance_ns() &&
+             std::ranges::any_of(range.entries, is_read) &&
+             std::ranges::none_of(request.claims, is_taken);
+    };
+    if (place->command.may_wait ? gives_way : !waits_for_reads()) {
+      kv::Outcome locked{.code = kv::ResultCode::kLocked, .revision = {}};
+      if (const std::string* const key = request.awaited()) {
+        locked.results.push_back({.value = SharedBytes::copy_of(*key)});
+      }
+      answer(range, place, with_outcome(locked));
       return false;
     }
     // While it waited in vain, it would keep out the requests that can share or avoid that lock.

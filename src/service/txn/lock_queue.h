@@ -67,8 +67,8 @@ class LockQueue {
         reservations_(reservations) {}
 
   /// Proposes the command when it holds its keys. Only a step that must not wait, or a kLock that
-  /// has waited long for a reservation, gets kLocked. Only one with Step::fails_early gets
-  /// kConditionFailed.
+  /// has waited long for a reservation, gets kLocked, usually with the key as the value of a
+  /// result. Only one with Step::fails_early gets kConditionFailed.
   /// At the deadline of its account it fails with kUnavailable, and was not applied. So does a
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
   /// swept. A request that needs a key with a stuck lock (kv::TxnTable) is refused at once, here

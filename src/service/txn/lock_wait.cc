@@ -1,5 +1,6 @@
 #include "service/txn/lock_wait.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -72,6 +73,24 @@ std::shared_ptr<const std::vector<kv::Selector>> selectors_of(
     selectors->push_back({std::string(claim.start), std::string(claim.span_end)});
   }
   return selectors;
+}
+
+Status WholePage::measure(const kv::KvReader& reader, kv::ScanRequest request,
+                          const kv::ScanPage& page) {
+  if (is_taken_ || !page.is_cut || 2 * page.items.size() >= request.items_max) return Status::ok();
+  request.ends_at_lock = request.heeds_adds = false;
+  const Result<kv::ScanPage> whole = reader.scan(request);
+  if (!whole) return whole.status();
+  if (whole->next) (request.reverse ? request.start : request.end) = *whole->next;
+  const kv::Claim span{std::max(request.start, kv::kLowestKey), kv::closed_end(request.end),
+                       kv::LockMode::kRead};
+  if (span.start < span.span_end) keys_ = selectors_of({span});
+  return Status::ok();
+}
+
+std::shared_ptr<const std::vector<kv::Selector>> WholePage::take_keys() {
+  is_taken_ = true;
+  return std::move(keys_);
 }
 
 bool has_adds(const host::ReadPermit& permit, std::string_view key) {

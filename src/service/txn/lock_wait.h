@@ -35,6 +35,20 @@ std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& q
 
 std::shared_ptr<const std::vector<kv::Selector>> selectors_of(const std::vector<kv::Claim>& claims);
 
+/// A page that ends at each lock costs a scan one wait and one request per locked key. So if a lock
+/// cuts off most of a page, the scan takes one turn for all keys of that page, and reads it again.
+class WholePage {
+ public:
+  /// `page` is the result of `request`. It does nothing after take_keys().
+  Status measure(const kv::KvReader& reader, kv::ScanRequest request, const kv::ScanPage& page);
+  /// The span for the turn; null if the page is long enough.
+  std::shared_ptr<const std::vector<kv::Selector>> take_keys();
+
+ private:
+  std::shared_ptr<const std::vector<kv::Selector>> keys_;
+  bool is_taken_ = false;
+};
+
 /// The other functions are for ranges, and run on the thread of the range's worker. `permit` is ok.
 
 /// True if the key may be read at once.

@@ -306,5 +306,40 @@ TEST_F(SharedQueueTest, StuckSpanLock_RefusesOnlyWhatItKeepsOut) {
   EXPECT_EQ(next(), "-sb");
 }
 
+TEST_F(SharedQueueTest, LockThatMustNotWait_WaitsBrieflyForTheTurnOfARead) {
+  const auto try_lock = [this](char name) {
+    lock(name, {{}, {use_of("k", LockMode::kWrite)}, {}}, 0, /*waits=*/false);
+  };
+  try_lock('a');
+  EXPECT_EQ(next(), "a");
+  finish("a");
+  take_turn('r', {"k"});
+  try_lock('b');
+  EXPECT_EQ(next(1), "r");
+  EXPECT_EQ(next(100), "b");
+  EXPECT_EQ(outcomes_['b'].code, kv::ResultCode::kLocked);
+  try_lock('c');
+  end_turn('r');
+  EXPECT_EQ(next(), "c");
+  EXPECT_EQ(outcomes_['c'].code, kv::ResultCode::kApplied);
+}
+
+TEST_F(SharedQueueTest, PassingReservations_ShareTheirTurn_AndKeepOutOnlyLocks) {
+  lock('a', LockMode::kWrite);
+  for (const char name : {'p', 'q'}) take_turn(name, {"k", {}, 1, 0, LockMode::kPassing}, 500);
+  EXPECT_EQ(next(), "a");
+  finish("a");
+  EXPECT_EQ(next(), "pq");
+  lock('b', LockMode::kWrite);
+  lock('c', {{}, {use_of("k", LockMode::kWrite)}, {}}, 0, /*waits=*/false);
+  write('w', kv::encode_put("k", "1"));
+  EXPECT_EQ(next(), "c");
+  EXPECT_EQ(outcomes_['c'].code, kv::ResultCode::kLocked);
+  EXPECT_EQ(outcomes_['c'].results.at(0).value.view(), "k");
+  EXPECT_TRUE(queue_.admits(range_, kv::encode_put("k", "1")));
+  for (const char name : {'p', 'q'}) write(name, kv::encode_put("k", "2"), turns_.at(name));
+  EXPECT_EQ(next(), "pqb");
+}
+
 }  // namespace
 }  // namespace multiraft::service

@@ -3,6 +3,7 @@
 A first attempt has no begin. It locks all ranges but the home's, and then sends one `decide` to the
 home. Since there is no pending record that an abort could remove, the home's ticket floor is what
 keeps an aborted attempt from committing. After a refusal the coordinator becomes an ordinary `Txn`.
+With "again" among the spare events, it may make one more short attempt first.
 
 A coordinator may take any ticket. The second one tries a lower, the same and a higher one.
 """
@@ -92,6 +93,14 @@ def lock_others(s, me):
             yield f"lock {keys}", t, me._replace(parts=parts, reads=reads, todo=todo)
 
 
+def plan_again(s, me):
+    yield "begins instead", s, Txn(*me)._replace(step=Txn(me.name, ()).step)
+    others = tuple(part for part in by_range(s, me.keys) if me.keys[0] not in part)
+    for ticket in (1, 3) if "again" in s.spare else ():
+        retry = me._replace(step="prepare", id=TicketId(me.keys[0], ticket, -1), todo=others)
+        yield f"?stays short with ticket {ticket}", spend(s, "again"), retry
+
+
 def after_decide(s, me, answer):
     if isinstance(answer, Decision):
         return ending(s, me, "complete", answer)
@@ -123,6 +132,8 @@ def coordinate(s, me):
         yield "?dies", spend(s, "crash"), over
     if me.step == "plan":
         yield from plan(s, me)
+    elif me.step == "plan again":
+        yield from plan_again(s, me)
     elif me.step == "prepare":
         yield from lock_others(s, me) if me.todo else send_decide(s, me)
     elif me.step == "settle":
@@ -135,6 +146,8 @@ def coordinate(s, me):
         if me.name in s.done and not me.token:
             raise Fault(f"{me.name} counts as not applied, but it was")
         again = Txn(me.name, me.keys, me.token, me.compared, me.writes, me.span, ordered=True)
+        if "again" in s.spare:
+            again = Short(*again)._replace(step="plan again")
         yield from finishing(s, me, again)
 
 
@@ -143,6 +156,8 @@ RETRIED = Txn("T", (C, A), token=True)
 SCENARIOS = {
     "write": (RIGHT, [short(Txn("T", KEYS)), Put("W", (C,))], "crash copy suspect"),
     "lost response": (APART, [TRANSFER], "crash copy lose suspect"),
+    "short again after silence": (APART, [TRANSFER], "again copy lose"),
+    "short again after a lock": (APART, [TRANSFER, Txn("U", (A, B))], "again suspect"),
     "boundaries": (RIGHT, [BACKWARDS], "crash suspect split merge"),
     "late decide and boundaries": (RIGHT, [BACKWARDS], "copy lose split merge"),
     "home divides": (LEFT, [short(Txn("T", KEYS))], "copy split merge"),

@@ -68,6 +68,8 @@ std::string operation_text(const kv::Operation& operation, Needs& needs) {
       return "{\"delete\":{" + key + "}}";
     case Kind::kAdd:
       return "{\"add\":{" + key + ",\"by\":\"" + std::to_string(operation.by) + "\"}}";
+    case Kind::kAppend:
+      MR_UNREACHABLE("only the router's clients append");
     case Kind::kPut:
       break;
   }

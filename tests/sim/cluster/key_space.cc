@@ -28,6 +28,7 @@ std::string text_of(const kv::RangeDescriptor& range) {
 /// Leaves out the fields that change without a new version.
 kv::RangeDescriptor only_borders(kv::RangeDescriptor range) {
   range.ticket_floor = 0;
+  range.last_append = 0;
   range.pins = {};
   range.marks = {};
   range.saved_through = {};

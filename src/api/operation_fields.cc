@@ -1,4 +1,4 @@
-#include "api/counter_fields.h"
+#include "api/operation_fields.h"
 
 #include <boost/json/value.hpp>
 #include <cstdint>
@@ -21,6 +21,18 @@ std::string take_counter_number(const boost::json::key_value_pair& field, int64_
 }
 
 }  // namespace
+
+std::optional<kv::Operation> operation_named(std::string_view name, bool is_batch) {
+  using enum kv::Operation::Kind;
+  if (name == "put") return kv::Operation{kPut, {}};
+  if (name == "delete") return kv::Operation{kDelete, {}};
+  if (name == "get") return kv::Operation{kGet, {}};
+  if (name == "add") return kv::Operation{kAdd, {}};
+  if (is_batch) return std::nullopt;
+  if (name == "append") return kv::Operation{kAppend, {}};
+  if (name != "max") return std::nullopt;
+  return kv::Operation{.kind = kAdd, .key = {}, .hides_sum = true, .rule = {.is_max = true}};
+}
 
 std::optional<std::string> take_counter_field(const boost::json::key_value_pair& field,
                                               bool is_batch, kv::Operation& operation) {
