@@ -36,7 +36,7 @@ mr_binary(multiraft_sim
           feed_consumer.cc history_clients.cc history_scene.cc instant_judge.cc
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
           merge_drill.cc progress_drill.cc pin_judge.cc saved_bytes.cc
-          moment_judge.cc sharing_clients.cc sharing_drill.cc
+          moment_judge.cc sharing_clients.cc sharing_drill.cc log_clients.cc busy_home_drill.cc
   DEPS mr_sim_http mr_sim_weak mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire
        mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.

@@ -481,6 +481,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   draw_large_values(prng, s);
   s.sharing = prng.chance(0.5) && schedule < Schedule::kBrokenClocks;
   s.upgrades = s.sharing && prng.chance(0.25);
+  s.appends = s.sharing && !s.upgrades && s.seed % 2 == 0;
   draw_front_door(prng, s);
   if (schedule == Schedule::kSwarm && prng.chance(0.4)) s.weight(Fault::kWeakNode) = 4;
   return s;

@@ -177,6 +177,7 @@ struct Settings {
   bool merges_all = false;       ///< All ranges are small enough for placement to merge them.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
   bool sharing = false;          ///< SharingClients take part.
+  bool appends = false;          ///< LogClients take part.
   bool upgrades = false;         ///< The cluster is founded with the oldest version that serves.
 
   // -- The front door.

@@ -4,12 +4,14 @@
 #include <utility>
 
 #include "access_drill.h"
+#include "busy_home_drill.h"
 #include "chaos.h"
 #include "clients.h"
 #include "cut_drill.h"
 #include "history_clients.h"
 #include "key_watchers.h"
 #include "keyspace/watch/poll_server.h"
+#include "log_clients.h"
 #include "log_space_judge.h"
 #include "merge_drill.h"
 #include "node_judge.h"
@@ -107,12 +109,14 @@ class World {
         run_access_drill(machines_, operators_, http_clients_, user_admin_, recovery_ns());
         await_release();
         run_sharing_drill(machines_, operators_, sharing_clients_, range_clients_, recovery_ns());
+        run_busy_home_drill(machines_, operators_, recovery_ns());
         log_space_judge_.run_drill(recovery_ns());
         last_drill();
       }
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(sharing_clients_.judge());
+    if (machines_.violation().empty()) machines_.violate(log_clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge());
     if (machines_.violation().empty()) machines_.violate(history_clients_.judge());
     return {.violation = machines_.violation(),
@@ -145,6 +149,7 @@ class World {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
     begin_range_clients();
     sharing_clients_.begin();
+    log_clients_.begin();
     watchers_.begin(operators_.groups());
     key_watchers_.begin();
     history_clients_.begin();
@@ -237,7 +242,7 @@ class World {
     missing = "a request is not answered";
     const auto are_idle = [&] {
       return clients_.idle() && range_clients_.idle() && sharing_clients_.idle() &&
-             user_admin_.idle();
+             log_clients_.idle() && user_admin_.idle();
     };
     if (!machines_.wait(are_idle, limit_ns)) return stuck("clients wait");
     if (!machines_.wait([&] { return range_clients_.transactions_have_ended(missing); },
@@ -296,6 +301,7 @@ class World {
   UserAdmin user_admin_{machines_, operators_, http_clients_};
   RangeClients range_clients_;
   SharingClients sharing_clients_{machines_, range_clients_.serial()};
+  LogClients log_clients_{machines_, operators_};
   RangeJudge range_judge_;
   Watchers watchers_;
   KeyWatchers key_watchers_;
