@@ -13,11 +13,11 @@ const (
 // contestedKeys has the keys that nodes have reported as locked by others. clients/README.md has the rule.
 // It is safe for concurrent use.
 type contestedKeys struct {
-	mutex sync.RWMutex
+	mutex sync.Mutex
 	told  map[string]contest
 }
 
-// A contest says when a key was contested, and in which cluster.
+// A contest says when a key was last reported or marked, and in which cluster.
 type contest struct {
 	epoch epoch
 	at    instant
@@ -33,6 +33,9 @@ func (c *contestedKeys) learn(then []Op, index *int, now contest) {
 	if c.told == nil {
 		c.told = map[string]contest{}
 	}
+	for _, op := range then {
+		delete(c.told, op.key)
+	}
 	oldest := then[*index].key
 	if c.told[oldest] = now; len(c.told) <= contestedKeysMax {
 		return
@@ -47,8 +50,8 @@ func (c *contestedKeys) learn(then []Op, index *int, now contest) {
 
 // mark marks the writes of remembered keys in a transaction that has not been encoded yet.
 func (c *contestedKeys) mark(t *transaction, now contest) {
-	c.mutex.RLock()
-	defer c.mutex.RUnlock()
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
 	if len(c.told) == 0 {
 		return
 	}
@@ -58,6 +61,9 @@ func (c *contestedKeys) mark(t *transaction, now contest) {
 				if fields != nil {
 					told, isKnown := c.told[string(fields.Key)]
 					fields.Contested = isKnown && told.epoch == now.epoch && now.at-told.at < contestedMemory
+					if fields.Contested {
+						c.told[string(fields.Key)] = now
+					}
 				}
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAContestedKeyIsMarkedForAMinuteInItsOwnCluster(t *testing.T) {
+func TestAContestedKeyIsMarkedUntilItRestsForAMinuteInItsOwnCluster(t *testing.T) {
 	var keys contestedKeys
 	isMarked := func(e epoch, at instant) bool {
 		put := &operand{Key: []byte("a")}
@@ -14,11 +14,10 @@ func TestAContestedKeyIsMarkedForAMinuteInItsOwnCluster(t *testing.T) {
 	}
 	then := []Op{OpPut("a", nil)}
 	keys.learn(then, new(int), contest{1, time.Second})
-	if !isMarked(1, time.Minute) || isMarked(1, 61*time.Second) || isMarked(2, time.Second) {
-		t.Error("the mark does not end after a minute, or reaches another cluster")
+	if isMarked(2, time.Second) || !isMarked(1, time.Minute) || !isMarked(1, 119*time.Second) {
+		t.Error("the mark reaches another cluster, or ends while the key is in use")
 	}
-	keys.learn(then, new(int), contest{1, 50 * time.Second})
-	if !isMarked(1, 109*time.Second) {
-		t.Error("a second report does not prolong the mark")
+	if isMarked(1, 179*time.Second) {
+		t.Error("the mark does not end after a minute of rest")
 	}
 }

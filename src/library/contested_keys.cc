@@ -12,6 +12,11 @@ void ContestedKeys::remember(std::string_view key, env::MonotonicTime now) {
       std::ranges::min_element(reported_at_, {}, [](const auto& entry) { return entry.second; }));
 }
 
+void ContestedKeys::forget_keys_of(const kv::Transaction& transaction) {
+  const MutexLock lock(mutex_);
+  for (const kv::Operation& each : transaction.then) reported_at_.erase(std::string(each.key));
+}
+
 void ContestedKeys::mark(kv::Transaction& transaction, env::MonotonicTime now) {
   using enum kv::Operation::Kind;
   const MutexLock lock(mutex_);
@@ -19,6 +24,7 @@ void ContestedKeys::mark(kv::Transaction& transaction, env::MonotonicTime now) {
     if (each.kind != kPut && each.kind != kDelete && each.kind != kAdd) continue;
     const auto found = reported_at_.find(each.key);
     each.is_contested = found != reported_at_.end() && now - found->second < kLifetimeNs;
+    if (each.is_contested) found->second = now;
   }
 }
 

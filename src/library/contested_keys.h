@@ -20,8 +20,11 @@ class ContestedKeys {
   static constexpr size_t kKeysMax = 64;
   static constexpr int64_t kLifetimeNs = 60 * env::kSecond;
 
-  /// At the limit, it replaces the key that was reported longest ago.
+  /// At the limit, it replaces the key that was reported or marked longest ago.
   void remember(std::string_view key, env::MonotonicTime now);
+  /// For a transaction that has met a lock in spite of its marks. They could keep the key of that
+  /// lock from being the home.
+  void forget_keys_of(const kv::Transaction& transaction);
   /// Marks the writes of remembered keys in `then`.
   ///
   /// The home stores the idempotency key, so a retry with other marks could be applied again. Call

@@ -29,12 +29,21 @@ TEST(ContestedKeysTest, Mark_ChangesOnlyWritesOfRememberedKeys) {
   EXPECT_FALSE(is_marked(keys, {Kind::kAppend, "hot"}, 0));
 }
 
-TEST(ContestedKeysTest, Key_IsForgottenAMinuteAfterItsLastReport) {
+TEST(ContestedKeysTest, Key_IsForgottenAMinuteAfterItsLastUse) {
   ContestedKeys keys;
   keys.remember("hot", at(0));
   keys.remember("hot", at(10 * env::kSecond));
   EXPECT_TRUE(is_marked(keys, {Kind::kPut, "hot"}, 69 * env::kSecond));
-  EXPECT_FALSE(is_marked(keys, {Kind::kPut, "hot"}, 70 * env::kSecond));
+  EXPECT_TRUE(is_marked(keys, {Kind::kPut, "hot"}, 128 * env::kSecond));
+  EXPECT_FALSE(is_marked(keys, {Kind::kPut, "hot"}, 188 * env::kSecond));
+}
+
+TEST(ContestedKeysTest, KeysOfATransaction_CanBeForgotten) {
+  ContestedKeys keys;
+  for (const char* key : {"former", "other"}) keys.remember(key, at(0));
+  keys.forget_keys_of({{}, {{Kind::kPut, "former"}}, {}});
+  EXPECT_FALSE(is_marked(keys, {Kind::kPut, "former"}, 0));
+  EXPECT_TRUE(is_marked(keys, {Kind::kPut, "other"}, 0));
 }
 
 TEST(ContestedKeysTest, Limit_DropsTheKeyThatWasReportedLongestAgo) {

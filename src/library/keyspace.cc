@@ -88,6 +88,7 @@ Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Trans
     return Status(StatusCode::kUnknownOutcome, answer.status().message());
   }
   if (answer && answer->contested && *answer->contested < transaction.then.size()) {
+    gate->contested_keys().forget_keys_of(transaction);
     gate->contested_keys().remember(transaction.then[*answer->contested].key, env::monotonic_now());
   }
   const auto outcome = outcome_of(std::move(answer));

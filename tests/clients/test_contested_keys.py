@@ -73,6 +73,15 @@ def test_Client_RemembersTheLast64Keys_AndIgnoresOtherReports(db, cluster, prefi
     assert [key for _, key in found] == [keys[0], *keys[3:]]
 
 
+def test_Report_ReplacesTheMarksThatHaveNotHelped(db, cluster, prefix):
+    former, hot = prefix + b"a", prefix + b"b"
+    tell(cluster, db, former)
+    cluster.plan.edit_response = reporting(1)
+    assert marks(cluster, db, "batch", steps=adds(former, hot)) == [("add", former)]
+    cluster.plan.edit_response = lambda response: response
+    assert marks(cluster, db, "batch", steps=adds(former, hot)) == [("add", hot)]
+
+
 def test_Attempts_OfOneCall_HaveTheSameMarks_AlthoughAReportArrivesMeanwhile(db, cluster, prefix):
     def attempts():
         return [each for each in cluster.plan.key_requests() if b'"add"' in each.body]

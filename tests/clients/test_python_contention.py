@@ -49,7 +49,7 @@ def test_KeysOfEarlierRuns_AreForgotten_BeyondTheLimitOfARefresh(conflict):
     assert {selector.span.start[:2] for selector in selectors} == {b"15", b"16"}
 
 
-def test_ContestedKey_IsMarkedForAMinute_InItsOwnCluster():
+def test_ContestedKey_IsMarkedUntilItRestsForAMinute_InItsOwnCluster():
     def is_marked(era, time):
         marked = body()
         contested.mark(marked, era, time)
@@ -60,6 +60,5 @@ def test_ContestedKey_IsMarkedForAMinute_InItsOwnCluster():
 
     contested = ContestedKeys()
     contested.learn(body(), {"contested": 0}, 0, 100)
-    assert [is_marked(0, 159), is_marked(0, 160), is_marked(1, 100)] == [True, False, False]
-    contested.learn(body(), {"contested": 0}, 0, 150)
-    assert is_marked(0, 209)
+    assert [is_marked(1, 100), is_marked(0, 159), is_marked(0, 218)] == [False, True, True]
+    assert not is_marked(0, 278)

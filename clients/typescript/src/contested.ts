@@ -13,7 +13,7 @@ export class ContestedKeys {
     const operation = typeof index === "number" ? body.then?.[index] : undefined;
     const key = operation && operandOf(operation)?.key_base64;
     if (!key) return;
-    this.#told.delete(key);
+    for (const each of body.then ?? []) this.#told.delete(operandOf(each)?.key_base64 ?? "");
     this.#told.set(key, { era, at: now });
     if (this.#told.size > KEYS_MAX) this.#told.delete(this.#told.keys().next().value!);
   }
@@ -25,6 +25,8 @@ export class ContestedKeys {
       const operand = operandOf(operation);
       const told = operand && !operation.get && this.#told.get(operand.key_base64);
       if (!told || told.era !== era || now - told.at >= MEMORY_MS) return operation;
+      this.#told.delete(operand.key_base64);
+      this.#told.set(operand.key_base64, { era, at: now });
       return { [Object.keys(operation)[0]!]: { ...operand, contested: true } };
     };
     return { ...body, then: body.then?.map(mark), else: body.else?.map(mark) };

@@ -9,12 +9,12 @@ MEMORY_SECONDS = 60
 class ContestedKeys:
     """All threads and event loops of a client share it.
 
-    It needs no lock, because it replaces its dictionary instead of changing it. Two threads that
-    learn at once may lose one key, which a node then reports again.
+    It needs no lock, because it replaces its dictionary instead of changing its size. Two threads
+    that learn at once may lose one key, which a node then reports again.
     """
 
     def __init__(self) -> None:
-        # By the number of the client's cluster, and the key in base64. The oldest is the first.
+        # By the number of the client's cluster, and the key in base64.
         self._told_at: dict[tuple[int, str], float] = {}
 
     def learn(self, body: Json, outcome: Json, era: int, time: float) -> None:
@@ -24,7 +24,9 @@ class ContestedKeys:
             return
         (fields,) = body["then"][index].values()
         if key := fields.get("key_base64"):
-            others = [each for each in self._told_at.items() if each[0] != (era, key)]
+            used = {(era, each.get("key_base64")) for op in body["then"] for each in op.values()}
+            others = [each for each in self._told_at.items() if each[0] not in used]
+            others.sort(key=lambda each: each[1])
             self._told_at = dict([*others, ((era, key), time)][-KEYS_MAX:])
 
     def mark(self, body: Json, era: int, time: float) -> None:
@@ -36,3 +38,4 @@ class ContestedKeys:
             since = told_at.get((era, fields.get("key_base64")))
             if kind != "get" and since is not None and time - since < MEMORY_SECONDS:
                 fields["contested"] = True
+                told_at[era, fields["key_base64"]] = time
