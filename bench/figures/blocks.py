@@ -188,7 +188,7 @@ def transactions(run: Recording) -> list[str]:
                       for base in ("ten gets", "get_many"))
     return [paragraph(f"""A transaction that scans ten keys of one range takes {gets} times the CPU
         time of one with ten gets, and {get_many} times that of one with `get_many`. With 16 workers
-        and a backlog, the [job queue](use/recipes.md#a-job-queue) needs
+        and a backlog, the [job queue](../clients/python/examples/jobs.py) needs
         {run.text("16 workers, backlog", "claims_per_job")} claims per job.""")]
 
 
