@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/span.h"
+#include "base/tagged_fields.h"
 #include "keyspace/history/cut_messages.h"
 
 namespace multiraft::keyspace {
@@ -131,7 +132,9 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
                      [all](RangeReports own) { all->take(std::move(own)); });
       continue;
     }
-    ranges.peers.ask(node.first, encode_cut_request(part), timeout_ns,
+    CallPayload payload(encode_cut_request(part),
+                        with_tagged({}, CallTag::kCutWait, part.waited_ns));
+    ranges.peers.ask(node.first, std::move(payload), timeout_ns,
                      [all](const Result<CallPayload>& answer) {
                        std::optional<RangeReports> reports;
                        if (answer) reports = decode_cut_reports(answer->body.view());
@@ -143,7 +146,8 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
 void serve_cut_round(RangeCaller& ranges, const CallPayload& request,
                      Callback<void(Result<CallPayload>)> done) {
   std::optional<service::CutRequest> decoded = decode_cut_request(request.body.view());
-  if (!decoded || ranges.service.range_history() == nullptr) {
+  if (!decoded || !read_tagged(request.tags, CallTag::kCutWait, decoded->waited_ns) ||
+      decoded->waited_ns < 0 || ranges.service.range_history() == nullptr) {
     return done(Status(StatusCode::kInvalidArgument, "the request for a cut is malformed"));
   }
   take_part_here(ranges, std::move(*decoded),

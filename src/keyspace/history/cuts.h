@@ -38,6 +38,11 @@ struct CutPlan {
   /// The last attempt has failed because a range has a leader that this node cannot reach.
   bool needs_other_node = false;
   std::string cause{};  ///< Of the last failure. It completes "... because".
+  /// When the first attempt since the last success was requested.
+  std::optional<env::MonotonicTime> waiting_since{};
+  // -- Since the last success. They keep the trouble of one span from spreading to others.
+  int setbacks = 0;           ///< Failures other than a used-up share.
+  bool avoids_wider = false;  ///< An attempt that it shared has failed, and had further ranges.
 };
 
 class Cuts {
@@ -49,7 +54,8 @@ class Cuts {
   /// service::kTooManyHolds.
   ///
   /// A tenant has only a few attempts in progress. Its other calls wait, and those for the same
-  /// span share an attempt. Its snapshots, checkpoints and backups do not wait for each other.
+  /// span share an attempt. So do its checkpoints of other spans within the same ranges. Its
+  /// snapshots, checkpoints and backups do not wait for each other.
   void attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done);
   /// Reports an error if a range of the span has a leader that this node cannot reach, so that only
   /// other nodes can make cuts. A range without any leader is no error. While all replicas are
@@ -66,20 +72,36 @@ class Cuts {
   struct Waiter {
     std::shared_ptr<CutPlan> plan;
     Router::Done<Cut> done;
+    std::shared_ptr<const auth::User> user;  ///< Null: it may read all keys.
+    bool has_fewer_ranges = false;           ///< Than the attempt that it shares.
   };
   using Span = std::pair<std::string, std::string>;
   /// A tenant, CutPlan::is_checkpoint and CutPlan::is_backup.
   using Lane = std::tuple<std::string, bool, bool>;
+  struct Demand {
+    std::vector<Waiter> waiters;  ///< They get the next attempt.
+    bool is_running = false;
+  };
   struct Queue {
-    /// A span is listed while its attempt runs or waits. These waiters get its next one.
-    std::map<Span, std::vector<Waiter>> spans;
-    std::deque<Span> waiting;
+    std::map<Span, Demand> spans;  ///< A span is listed while its attempt runs or waits.
+    std::deque<Span> waiting;      ///< It may still list a span that has shared another attempt.
     size_t running = 0;
+    bool is_gathering = false;  ///< A timer will start the attempts that wait.
+  };
+  /// Those who get the result of one attempt.
+  struct Party {
+    Span keys;  ///< It covers all of `spans`.
+    std::vector<Span> spans = {};
+    std::vector<Waiter> waiters = {};
+
+    void take(const Span& span, Demand& demand, bool has_fewer_ranges);
   };
 
   void start_waiting(const Lane& lane);
+  void add_neighbors(Queue& queue, Party& party) const;
+  void start(const Lane& lane, std::shared_ptr<Party> party);
   void note_outcome(const std::string& tenant, const CutPlan& plan, const Routed<Cut>& reply);
-  void finish(const Lane& lane, const Span& span);
+  void finish(const Lane& lane, const std::vector<Span>& spans);
 
   std::map<Lane, Queue> queues_;
 };

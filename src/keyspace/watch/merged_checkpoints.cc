@@ -22,6 +22,10 @@ constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
 /// This node may notice the failure of a leader a little earlier than its followers do.
 constexpr int64_t kOutOfReachNs = env::kSecond;
 constexpr int64_t kIdleCutNsMin = env::kSecond;
+/// All watches that wait for a used-up share ask again at the same instants, so that the others can
+/// join the longest waiter. Those of many ranges ask only every second.
+constexpr int64_t kWaitingBeatNs = 250 * env::kMillisecond;
+constexpr size_t kQuickBeatPartsMax = 64;
 /// Longer intervals are rounded to multiples of this.
 constexpr int64_t kCommonBeatNsMax = 5 * env::kSecond;
 
@@ -148,7 +152,8 @@ void MergedWatch::cut_failed(const service::Error& error) {
                            << std::min(state.plan->failures - 1, kCutRetryDoublingsMax);
   state.cut_at = now + pause_ns;
   if (!state.plan->is_backup && error.reason == service::kTooManyHolds) {
-    state.cut_at = on_beat(hub_->clock, state.cut_at, pause_ns);
+    const int64_t beat_ns = parts_.size() > kQuickBeatPartsMax ? env::kSecond : kWaitingBeatNs;
+    state.cut_at = on_beat(hub_->clock, now + beat_ns / 2 + env::kMillisecond, beat_ns);
   }
   if (!state.plan->needs_other_node) return;
   // Followers keep delivering the changes, so nothing else would end a stream without checkpoints.

@@ -69,7 +69,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
         executor_(executor),
         origin_(origin),
         request_(std::move(request)),
-        payer_{request_->tenant, request_->is_checkpoint, request_->is_backup},
+        payer_{request_->tenant, request_->is_checkpoint, request_->is_backup, request_->waited_ns},
         done_(std::move(done)) {}
 
   void start(const std::vector<CutRequest::Range>& ranges) {
@@ -153,7 +153,11 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
       });
       return CutState::kWriteFenced;
     }
-    if (request_->stage == CutStage::kSurvey) return survey(replica, reader, report);
+    if (request_->stage == CutStage::kSurvey) {
+      const CutState state = survey(replica, reader, report);
+      // A longer waiter may be about to begin a hold, which this attempt can join.
+      return state == CutState::kNoBudget && !is_late_ ? std::nullopt : std::optional(state);
+    }
     if (request_->stage == CutStage::kCheck) return check(open, replica, reader, report);
     if (!open.awaited) {
       if (!begin_hold(report)) return CutState::kNoBudget;

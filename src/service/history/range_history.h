@@ -54,6 +54,9 @@ struct CutRequest {
   bool is_backup = false;
   /// For kDrain: the transactions that still have locks after this time are ended. 0: none is.
   int64_t grace_ns = 0;
+  /// For a checkpoint: the time since its first attempt. It is a tagged field. See
+  /// WriteHolds::Payer.
+  int64_t waited_ns = 0;
   /// Ends such transactions. It is not sent: each node sets its own. It is called on the thread of
   /// take_part(), and gets the same transactions again for as long as they have locks.
   std::function<void(std::vector<Blocker>)> end_blockers = nullptr;

@@ -15,7 +15,7 @@ namespace {
 bool would_change(const kv::CommandView& command, const WriteHolds::Hold& span) {
   const auto is_inside = [&](const auto& item) { return span_of(span).contains(item.key); };
   const auto writes_inside = [&](const kv::Operation& operation) {
-    return operation.kind != kv::Operation::Kind::kGet && is_inside(operation);
+    return operation.kind != kv::Operation::Kind::kGet && operation.touches(span.start, span.end);
   };
   if (command.kind == kv::CommandKind::kPut || command.kind == kv::CommandKind::kDelete) {
     return is_inside(command);
@@ -28,6 +28,11 @@ bool would_change(const kv::CommandView& command, const WriteHolds::Hold& span) 
          std::ranges::any_of(command.transaction.otherwise, writes_inside) ||
          std::ranges::any_of(command.expiring, is_inside) ||
          std::ranges::any_of(command.load.rows, is_inside);
+}
+
+int64_t debt_limit_ns(const WriteHolds::Payer& payer) {
+  return WriteHolds::kWindowNs +
+         (payer.is_checkpoint ? std::min(payer.waited_ns, WriteHolds::kSeniorityNsMax) : 0);
 }
 
 }  // namespace
@@ -76,18 +81,25 @@ const WriteHolds::Standing* WriteHolds::find(GroupId range, uint64_t attempt) co
   return nullptr;
 }
 
+std::optional<env::MonotonicTime> WriteHolds::uncharged_since(const DebtKey& key) const {
+  const auto found = holds_.find(std::get<GroupId>(key));
+  if (found == holds_.end()) return std::nullopt;
+  std::optional<env::MonotonicTime> since;
+  for (const Standing& each : found->second) {
+    if (each.delays_since && (!since || *each.delays_since < *since) &&
+        std::ranges::contains(charged_for(found->first, each.hold.payer), key)) {
+      since = each.delays_since;
+    }
+  }
+  const auto charged = charged_until_.find(key);
+  return since && charged != charged_until_.end() ? std::max(*since, charged->second) : since;
+}
+
 int64_t WriteHolds::debt_ns(const DebtKey& key, env::MonotonicTime now) const {
   const auto paid = paid_at_.find(key);
-  int64_t ns = paid == paid_at_.end() ? 0 : std::max<int64_t>(paid->second - now, 0);
-  // Holds that have not ended yet count too, or many concurrent cuts could all begin.
-  const auto found = holds_.find(std::get<GroupId>(key));
-  if (found == holds_.end()) return ns;
-  for (const Standing& each : found->second) {
-    if (each.delays_since &&
-        std::ranges::count(charged_for(found->first, each.hold.payer), key) > 0)
-      ns += share_of(std::get<Account>(key)) * (now - *each.delays_since);
-  }
-  return ns;
+  const int64_t ns = paid == paid_at_.end() ? 0 : std::max<int64_t>(paid->second - now, 0);
+  // Holds that have not ended yet count too, or a chain of overlapping cuts could go on forever.
+  return ns + share_of(std::get<Account>(key)) * (now - uncharged_since(key).value_or(now));
 }
 
 bool WriteHolds::has_time(GroupId range, const Payer& payer, uint64_t attempt) const {
@@ -97,9 +109,24 @@ bool WriteHolds::has_time(GroupId range, const Payer& payer, uint64_t attempt) c
   if (payer.is_backup) return debt_ns(charged_for(range, payer).front(), now) < kWindowNs;
   const Account of_range = payer.is_checkpoint ? Account::kCheckpoints : Account::kAll;
   const Account of_tenant = payer.is_checkpoint ? Account::kTenantCheckpoints : Account::kTenantAll;
-  if (debt_ns(key_of(range, of_range, payer), now) < kWindowNs &&
-      debt_ns(key_of(range, of_tenant, payer), now) < kWindowNs) {
+  const int64_t debt_ns_max = debt_limit_ns(payer);
+  if (debt_ns(key_of(range, of_range, payer), now) < debt_ns_max &&
+      debt_ns(key_of(range, of_tenant, payer), now) < debt_ns_max) {
     return true;
+  }
+  const auto paid_at = [&, &debts = paid_at_](Account account) {
+    const auto found = debts.find(key_of(range, account, payer));
+    return found == debts.end() ? now : found->second;
+  };
+  // A checkpoint that joins a standing one of its tenant adds little to the delay. That offer ends
+  // with the first of them, whose release is charged for all.
+  const auto admits_companion = [&](const Standing& each) {
+    const Payer& other = each.hold.payer;
+    if (!other.is_checkpoint || other.is_backup || other.tenant != payer.tenant) return false;
+    return std::max(paid_at(of_range), paid_at(of_tenant)) - now < debt_limit_ns(other);
+  };
+  if (const auto standing = holds_.find(range); payer.is_checkpoint && standing != holds_.end()) {
+    return std::ranges::any_of(standing->second, admits_companion);
   }
   // A new consumer of a feed needs a snapshot, so checkpoints must not take all of the time.
   return !payer.is_checkpoint &&
@@ -156,17 +183,21 @@ bool WriteHolds::release(GroupId range, uint64_t attempt) {
 
 void WriteHolds::charge(GroupId range, const Standing& standing) {
   const env::MonotonicTime now = clock_.now();
-  const int64_t delay_ns = std::min(now, standing.hold.until) - standing.delays_since.value_or(now);
+  const env::MonotonicTime ended = std::min(now, standing.hold.until);
   for (const DebtKey& key : charged_for(range, standing.hold.payer)) {
+    const int64_t delay_ns = std::max<int64_t>(ended - uncharged_since(key).value_or(ended), 0);
     // Some accounts are charged for holds that they have not admitted. Without a limit, their debts
     // would outlast the load by hours.
     const Account account = std::get<Account>(key);
     const int64_t debt_ns_max = account == Account::kSnapshots ? kWindowNs : 2 * kWindowNs;
     env::MonotonicTime& paid_at = paid_at_.try_emplace(key, now).first->second;
     paid_at = std::min(std::max(paid_at, now) + share_of(account) * delay_ns, now + debt_ns_max);
+    env::MonotonicTime& charged = charged_until_.try_emplace(key, ended).first->second;
+    charged = std::max(charged, ended);
   }
   if (paid_at_.size() <= sweep_at_) return;
   std::erase_if(paid_at_, [now](const auto& debt) { return debt.second <= now; });
+  std::erase_if(charged_until_, [now](const auto& each) { return now - each.second > kWindowNs; });
   sweep_at_ = 2 * paid_at_.size();
 }
 

@@ -23,6 +23,8 @@ class WriteHolds final : public host::WriteGate {
  public:
   /// On average over this time, holds delay the writes of a range for at most one part in so many.
   static constexpr int64_t kWindowNs = 60 * env::kSecond;
+  /// The most that Payer::waited_ns counts for.
+  static constexpr int64_t kSeniorityNsMax = kWindowNs / 2;
   static constexpr int64_t kRangeShare = 20;
   static constexpr int64_t kTenantShare = 40;
   static constexpr int64_t kLeastSnapshotShare = 100;
@@ -37,6 +39,9 @@ class WriteHolds final : public host::WriteGate {
     std::string tenant;
     bool is_checkpoint = false;
     bool is_backup = false;
+    /// A checkpoint may exceed a used-up share by the time for which it has waited. As the share
+    /// recovers, the longest waiter is thus the first to be admitted, in all ranges alike.
+    int64_t waited_ns = 0;
   };
 
   struct Hold {
@@ -97,6 +102,8 @@ class WriteHolds final : public host::WriteGate {
   static DebtKey key_of(GroupId range, Account account, const Payer& payer);
   /// Null if the attempt has no hold.
   const Standing* find(GroupId range, uint64_t attempt) const MR_REQUIRES(mutex_);
+  /// Since when the standing holds of this account have delayed writes without being charged.
+  std::optional<env::MonotonicTime> uncharged_since(const DebtKey& key) const MR_REQUIRES(mutex_);
   int64_t debt_ns(const DebtKey& key, env::MonotonicTime now) const MR_REQUIRES(mutex_);
   void charge(GroupId range, const Standing& standing) MR_REQUIRES(mutex_);
 
@@ -106,6 +113,8 @@ class WriteHolds final : public host::WriteGate {
   std::map<GroupId, std::vector<Standing>> holds_ MR_GUARDED_BY(mutex_);
   /// When the delays so far will be within the share.
   std::map<DebtKey, env::MonotonicTime> paid_at_ MR_GUARDED_BY(mutex_);
+  /// Holds that overlap in time delay the writes of a range once, and are charged once.
+  std::map<DebtKey, env::MonotonicTime> charged_until_ MR_GUARDED_BY(mutex_);
   std::map<GroupId, Stuck> stuck_ MR_GUARDED_BY(mutex_);
   size_t sweep_at_ MR_GUARDED_BY(mutex_) = 0;  ///< Doubles, so that sweeps are not quadratic.
 };

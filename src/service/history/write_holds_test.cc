@@ -127,6 +127,49 @@ TEST_F(WriteHoldsTest, Attempt_ThatHasUsedUpTheShareInItsDrain_MayStillHold) {
   EXPECT_FALSE(holds_.has_time(kRange, checkpoints_, 2));
 }
 
+TEST_F(WriteHoldsTest, UsedUpShare_AdmitsTheLongestWaiterFirst) {
+  use_up(checkpoints_);
+  Payer early = checkpoints_;
+  Payer late = checkpoints_;
+  for (early.waited_ns = 5 * kHoldNs; !holds_.has_time(kRange, early); env_.advance(kHoldNs)) {
+    early.waited_ns += kHoldNs;
+    late.waited_ns += kHoldNs;
+  }
+  EXPECT_FALSE(holds_.has_time(kRange, late));
+  early.waited_ns = INT64_MAX;
+  EXPECT_LE(use_up(early), WriteHolds::kSeniorityNsMax / WriteHolds::kTenantShare + 2 * kHoldNs);
+}
+
+TEST_F(WriteHoldsTest, Checkpoint_JoinsALongerWaiterOfItsTenant_UntilThatOneEnds) {
+  use_up(checkpoints_);
+  Payer senior = checkpoints_;
+  while (!holds_.has_time(kRange, senior)) senior.waited_ns += kHoldNs;
+  hold(senior);
+  holds_.count_delay(kRange, 1);
+  env_.advance(kHoldNs / 2);
+  EXPECT_TRUE(holds_.has_time(kRange, checkpoints_, 2));
+  holds_.hold(kRange, {2, "b", "d", checkpoints_, env_.clock().now() + kHoldNs});
+  holds_.release(kRange, 1);
+  EXPECT_FALSE(holds_.has_time(kRange, checkpoints_, 3));
+}
+
+TEST_F(WriteHoldsTest, HoldsAtTheSameTime_AreChargedOnce_InWhateverOrderTheyEnd) {
+  int64_t delayed_ns = 0;
+  for (; holds_.has_time(kRange, checkpoints_); delayed_ns += kHoldNs) {
+    for (uint64_t attempt = 1; attempt <= 5; ++attempt) {
+      holds_.hold(kRange, {attempt, "b", "d", checkpoints_, env_.clock().now() + kHoldNs});
+      holds_.count_delay(kRange, attempt);
+      env_.advance(kHoldNs / 10);
+    }
+    for (const uint64_t attempt : {5U, 3U, 1U, 4U, 2U}) {
+      env_.advance(kHoldNs / 10);
+      EXPECT_TRUE(holds_.release(kRange, attempt));
+    }
+  }
+  EXPECT_GE(delayed_ns, WriteHolds::kWindowNs / WriteHolds::kTenantShare);
+  EXPECT_LE(delayed_ns, WriteHolds::kWindowNs / WriteHolds::kTenantShare + kHoldNs);
+}
+
 TEST_F(WriteHoldsTest, EndingTransactions_CountsAsADelay) {
   hold(checkpoints_, /*drains=*/true);
   holds_.count_delay(kRange, 1);
