@@ -226,3 +226,12 @@ def test_Multiraftctl_CreatesShowsAndReadsParts(
     assert "from 0 to 2" in ctl(node, "feed", "read", "cli", "--exclusive", status=1)
     other = ("feed", "read", "cli", "--part", "0", "--position", lines[-1][2])
     assert "not a position of this part" in ctl(node, *other, status=2)
+
+
+def test_HeldClusterVersion_RefusesPartsAndFeedsOfUsers(new_cluster: NewCluster) -> None:
+    cluster = new_cluster(flags=[*STEADY, "-hold_cluster_version=6"], security="strict").start(1)
+    shop = new_user(cluster, "shop", [{"role": "writer", "group": "sharded"}])
+    for body, headers in ({"parts": ["m"]}, None), ({}, shop):
+        answer = cluster[1].request("PUT", "/v1/feeds/shop.index", body, headers)
+        assert answer.status >= 400 and "version" in answer.json()["detail"], answer
+    assert get_json(cluster[1], "/v1/feeds")["feeds"] == []
