@@ -9,6 +9,7 @@ mr_module(keyspace
           txn/attempt.cc txn/coordinator.cc txn/ending.cc txn/questions.cc
           txn/forgets.cc txn/sweeper.cc txn/transactions.cc txn/lock_free.cc txn/pieces.cc
           txn/read_rounds.cc txn/refresh.cc txn/transact.cc txn/log_joiner.cc
+          history/cut_attempt.cc
           history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc
           history/blocker_endings.cc history/checkpoint_stalls.cc history/cut_pace.cc
           history/snapshot_census.cc history/snapshot_lookup.cc
