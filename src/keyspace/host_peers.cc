@@ -21,6 +21,10 @@ std::string HostPeers::host_of(NodeId node) const {
   return text.substr(0, text.rfind(':'));
 }
 
+int64_t HostPeers::round_trip_ns(NodeId node) const {
+  return host_.transport().nodes().contacts().round_trip_ns(node);
+}
+
 int64_t HostPeers::time_limit_ns(int64_t nearby_ns, int round_trips) const {
   return host_.time_limit_ns(nearby_ns, round_trips);
 }

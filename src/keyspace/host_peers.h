@@ -26,6 +26,7 @@ class HostPeers final : public Peers {
   uint64_t registry_version() const override;
   bool is_silent(NodeId node) const override;
   std::string host_of(NodeId node) const override;
+  int64_t round_trip_ns(NodeId node) const override;
   int64_t time_limit_ns(int64_t nearby_ns, int round_trips) const override;
   void ask(NodeId node, CallPayload request, int64_t timeout_ns,
            Callback<void(Result<CallPayload>)> done) override;

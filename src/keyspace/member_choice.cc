@@ -3,10 +3,23 @@
 #include <algorithm>
 #include <utility>
 
+#include "env/clock.h"
+
 namespace multiraft::keyspace {
 
 void MemberChoice::add(const std::vector<service::MemberAddress>& members) {
   waiting_.insert(waiting_.end(), members.rbegin(), members.rend());
+}
+
+void MemberChoice::prefer_near(const Peers& peers) {
+  int64_t nearest_ns = INT64_MAX / 4;
+  for (const service::MemberAddress& member : waiting_) {
+    if (const int64_t ns = peers.round_trip_ns(member.node)) nearest_ns = std::min(nearest_ns, ns);
+  }
+  std::ranges::stable_partition(waiting_, [&](const service::MemberAddress& member) {
+    const int64_t ns = peers.round_trip_ns(member.node);
+    return ns == 0 || ns > 2 * nearest_ns + env::kMillisecond;
+  });
 }
 
 std::optional<service::MemberAddress> MemberChoice::next(const Peers& peers) {

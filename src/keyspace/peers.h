@@ -28,6 +28,8 @@ class Peers {
   virtual bool is_silent(NodeId node) const = 0;
   /// The host at which this node reaches the other's Raft port, as in a URL; empty if unknown.
   virtual std::string host_of(NodeId node) const = 0;
+  /// 0 if it is not known.
+  virtual int64_t round_trip_ns(NodeId /*node*/) const { return 0; }
   /// See nodes::ContactTable::time_limit_ns().
   virtual int64_t time_limit_ns(int64_t nearby_ns, int /*round_trips*/) const { return nearby_ns; }
   /// Sends a request on the connection between the nodes, behind Raft's urgent messages. `done`

@@ -212,6 +212,11 @@ void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress
   call->was_refused = call->lacks_leader = false;
   call->members.clear();
   call->members.add(members);
+  const service::ReadOptions& read = call->request.options;
+  if (read.consistency == service::Consistency::kLocal && !read.min_index &&
+      !read.staleness_ns_max) {
+    call->members.prefer_near(peers);
+  }
   ask_next(std::move(call));
 }
 

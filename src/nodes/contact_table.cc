@@ -70,6 +70,12 @@ void ContactTable::note_round_trip(NodeId node, int64_t ns) {
   find_longest_round_trip();
 }
 
+int64_t ContactTable::round_trip_ns(NodeId node) const {
+  MutexLock lock(mutex_);
+  const auto found = round_trips_.find(node.value);
+  return found == round_trips_.end() ? 0 : found->second.estimate_ns;
+}
+
 void ContactTable::find_longest_round_trip() {
   int64_t longest_ns = 0;
   for (const auto& [node, trip] : round_trips_) {

@@ -63,6 +63,8 @@ class ContactTable {
 
   /// A call to the node has taken this long.
   void note_round_trip(NodeId node, int64_t ns);
+  /// 0 if no call has been measured yet.
+  int64_t round_trip_ns(NodeId node) const;
   /// Every time limit for work that involves other nodes comes from here. `nearby_ns` suffices if
   /// messages take no time, and the work needs so many round trips, perhaps to the farthest node.
   int64_t time_limit_ns(int64_t nearby_ns, int round_trips) const {

@@ -43,6 +43,33 @@ def test_LockOfAnUnreachableHome_RefusesItsWaiters_UntilTheHomeReturns(new_clust
             assert node.ask(*request).status in (200, 204)
 
 
+def test_LocalRead_AtANodeWithoutAReplica_AvoidsTheDistantLeader(new_cluster: Any) -> None:
+    cluster = new_cluster(flags=[*STEADY, "-gossip=off", "-placement=off"])
+    forwarded: list[bytes] = []
+
+    def delay(sent: bytes) -> bool:
+        forwarded.append(sent)
+        time.sleep(0.02)
+        return True
+
+    far = cluster.add(1)
+    with TcpProxy(far.raft_port, lambda: delay) as proxy:
+        far.flags.append(f"-advertise_raft={proxy.address}")
+        far.start().wait_ready()
+        for node_id in 2, 3, 4:
+            cluster.add(node_id, far).start().wait_ready()
+
+        def avoids_it() -> bool:
+            forwarded.clear()
+            cluster[4].ask("PUT", "/v1/kv/a-write", b"")  # It teaches the node who leads.
+            for _ in range(6):
+                cluster[4].ask("GET", "/v1/kv/a-local-read?consistency=local")
+            sent = b"".join(forwarded)
+            return b"a-write" in sent and b"a-local-read" not in sent
+
+        eventually(avoids_it, "local reads go to the near replicas")
+
+
 def test_DistantHome_CostsNoSecondAttempt(new_cluster: Any) -> None:
     cluster = new_cluster(flags=[*STEADY, "-gossip=off", "-merge=false"])
     is_distant = False
