@@ -6,6 +6,9 @@ queue. No progress may depend on these faults. An expiry is a command in write m
 
 A reservation *covers* a step if it holds each of the step's keys in the same mode or in write mode.
 Such a step takes the reservation's place and never waits. Any other step joins by its age.
+
+A decide step is a command. After a refusal it reserves its home in passing mode, which conflicts
+only with locks and other kinds of reservations.
 """
 
 from collections.abc import Iterator
@@ -16,7 +19,7 @@ from test_queue import put, starves
 
 KEYS = A, B, C = 0, 1, 2
 OUTSIDE, HOLDS_ALL = -1, len(KEYS)
-READ, ADD, WRITE = "read", "add", "write"
+READ, ADD, WRITE, PASSING = "read", "add", "write", "passing"
 LOCKER, COMMAND, READER, RESERVATION = "locker", "command", "reader", "reservation"
 
 Entry = tuple[int, int]  # A client, and the number of one of its requests.
@@ -77,7 +80,8 @@ class Queue:
 
     def conflict(self, one: Entry, other: Entry, key: int) -> bool:
         kinds = {self.request(one).kind, self.request(other).kind}
-        if kinds <= {COMMAND, READER}:
+        if all(self.request(each).kind in (COMMAND, READER) or self.claims[each][key] == PASSING
+               for each in (one, other)):
             return False
         if kinds == {READER, RESERVATION} and self.without == "readers_conflict_with_reservations":
             return False
@@ -182,7 +186,8 @@ class Queue:
 
     def covers(self, reservation: Entry, entry: Entry) -> bool:
         held = self.claims[reservation]
-        return all(held.get(key) in (mode, WRITE) for key, mode in self.claims[entry].items())
+        claims = self.claims[entry].items()
+        return all(held.get(key) in (mode, WRITE, PASSING) for key, mode in claims)
 
     def meets_reservation(self, s: State, entry: Entry) -> bool:
         return any(
@@ -302,6 +307,7 @@ def reserves(steps: list[Request], commits: list[Request] | None = None) -> list
 
 READS, ADDS, WRITES = (locker({A: mode}) for mode in (READ, ADD, WRITE))
 WRITES_ALL = locker({A: WRITE, B: WRITE}, {C: WRITE})
+DECIDES_AGAIN = reserves(locker({A: PASSING}), command({A: WRITE}))
 SCENARIOS = {
     "writer": [READS, READS, WRITES, ADDS],
     "counter": [ADDS, ADDS, reader(A), command({A: ADD})],
@@ -328,6 +334,8 @@ SCENARIOS = {
         reserves(WRITES_ALL), reader(A), ADDS, locker({B: WRITE}, {C: WRITE}),
     ],
     "reserved read": [reserves(READS), command({A: WRITE}), reader(A), ADDS],
+    "busy home": [DECIDES_AGAIN, DECIDES_AGAIN, WRITES, command({A: WRITE})],
+    "busy home and reservation": [DECIDES_AGAIN, reserves(WRITES), reader(A), ADDS],
     "unreserved counter": [
         *(reserves(locker({key: WRITE}), locker({A: ADD, key: WRITE})) for key in (B, C)),
         reader(A),

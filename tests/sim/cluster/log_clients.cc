@@ -17,6 +17,8 @@ constexpr uint64_t kLogBursts = 8;
 constexpr int kAppendAttemptsMax = 4;
 /// The keys that other clients put lie between these.
 constexpr std::string_view kCompanionKey = "a/companion";
+constexpr std::string_view kMaxKey = "a/counter/max";
+constexpr std::string_view kBalanceKey = "a/counter/balance";
 constexpr std::string_view kLogPrefix = "log/";
 constexpr std::string_view kLogEnd = "log0";
 
@@ -78,6 +80,19 @@ void LogClients::append() {
   if (random_.chance(0.7)) {
     made.companion = "companion" + number;
     transaction.then.push_back({kv::Operation::Kind::kPut, kCompanionKey, made.companion});
+  }
+  if (random_.chance(0.5)) {
+    made.raises_to = static_cast<int64_t>(random_.between(1, 1'000));
+    made.adds = random_.chance(0.5) ? 1 : -1;
+    const auto change = [&](std::string_view key, int64_t by, kv::CounterRule rule) {
+      transaction.then.push_back({.kind = kv::Operation::Kind::kAdd,
+                                  .key = key,
+                                  .by = by,
+                                  .hides_sum = true,
+                                  .rule = rule});
+    };
+    change(kMaxKey, made.raises_to, {.is_max = true});
+    change(kBalanceKey, made.adds, {.deletes_at_zero = true});
   }
   transaction.then.push_back({kv::Operation::Kind::kAppend, tail, made.value});
   if (random_.chance(0.8)) transaction.token = made.value;
@@ -180,6 +195,8 @@ std::string LogClients::judge() const {
       return "ORDER: the reader of a log has missed entry " + key;
     }
   }
+  int64_t highest = 0;
+  int64_t balance = 0;
   for (const Append& append : appends_) {
     const auto found = key_of_value.find(append.value);
     const bool is_applied = found != key_of_value.end();
@@ -190,6 +207,32 @@ std::string LogClients::judge() const {
     if (!append.companion.empty() && truth().is_applied(append.companion) != is_applied) {
       return "WRONG: only half of the transaction of " + append.value + " was applied";
     }
+    if (!is_applied) continue;
+    highest = std::max(highest, append.raises_to);
+    balance += append.adds;
+  }
+  return judge_counters(highest, balance);
+}
+
+std::string LogClients::judge_counters(int64_t highest, int64_t balance) const {
+  const auto number_in = [](const KeySpace::Version& version) {
+    return version.value ? std::stoll(*version.value) : 0;
+  };
+  const KeySpace::Versions& maxima = truth().versions(std::string(kMaxKey));
+  const KeySpace::Versions& balances = truth().versions(std::string(kBalanceKey));
+  if (std::ranges::contains(balances, "0", &KeySpace::Version::value)) {
+    return "WRONG: a counter with delete_at_zero has the value 0";
+  }
+  // Only the deletion of a span removes the max, and it removes the balance too.
+  if (!std::ranges::all_of(maxima, [](const auto& version) { return version.value.has_value(); }))
+    return "";
+  if (maxima.empty()) return highest == 0 ? "" : "LOST: a max was never written";
+  MR_COVERAGE("sim: a max and a balance are judged");
+  if (!std::ranges::is_sorted(maxima, {}, number_in) || number_in(maxima.back()) != highest) {
+    return "WRONG: a max has fallen, or is not the highest number of its transactions";
+  }
+  if (balances.empty() || number_in(balances.back()) != balance) {
+    return "WRONG: a counter with delete_at_zero is not the sum of its adds";
   }
   return "";
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Clients that append to one log, alone or with keys in another range, and one that follows the
-// log. They also split it at its entries and among its future keys.
+// Clients that append to one log, alone or with keys and counters in another range, and one that
+// follows the log. They also split it at its entries and among its future keys.
 
 #include <cstdint>
 #include <functional>
@@ -31,6 +31,8 @@ class LogClients {
     SharedBytes transaction;
     std::string value;
     std::string companion;  ///< The value that it puts into another key; may be empty.
+    int64_t raises_to = 0;  ///< The number of its max; 0: it changes no counter.
+    int64_t adds = 0;       ///< To a counter that is deleted at zero.
     uint64_t first_attempt_ms = 0;
     int attempts = 0;
     bool may_be_applied = false;
@@ -39,6 +41,7 @@ class LogClients {
 
   const KeySpace& truth() const { return machines_.agreement().key_space(); }
   std::vector<std::string> entries() const;
+  std::string judge_counters(int64_t highest, int64_t balance) const;
   void pause(int64_t ns, std::function<void()> then);
   void burst();
   void append();
