@@ -22,8 +22,6 @@ mr_module(cli COLD
   DEPS mr_responses mr_client mr_client_api mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_client_core mr_agent mr_security mr_env mr_env_posix CLI11::CLI11
                absl::strings absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
-# The tuple encoding needs no node, so multiraftctl takes it without the rest of the library.
-target_sources(mr_cli PRIVATE ../library/tuple.cc)
 target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 

@@ -4,7 +4,7 @@ mr_module(library
           key_calls.cc key_watch.cc keyspace.cc keyspace_gate.cc engine_binding.cc late_calls.cc
           public_types.cc key_lock.cc key_transaction.cc optimistic_transaction.cc read_set.cc
           key_events.cc key_feed.cc key_reads.cc key_snapshot.cc stream_reader.cc
-          contention.cc key_positions.cc transaction_calls.cc stopped_node.cc tuple.cc
+          contention.cc key_positions.cc transaction_calls.cc stopped_node.cc
           contested_keys.cc
   DEPS mr_node mr_security mr_keyspace mr_placement mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_client_core mr_env_posix)

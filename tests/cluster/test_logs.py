@@ -149,7 +149,7 @@ def test_LockedKey_IsNamed_AndNeedsNoLockOnceItIsMarked(across):
         return response.json().get("contested")
 
     with ThreadPoolExecutor(8) as pool:
-        eventually(lambda: 1 in list(pool.map(lambda _: write(), range(40))), "a write meets a lock")
+        eventually(lambda: 1 in list(pool.map(lambda _: write(), range(40))), "a lock is met")
         assert set(pool.map(lambda _: write(contested=True), range(80))) == {None}
 
 
