@@ -283,9 +283,8 @@ void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
                         moment_of_changes_, std::move(overwritten)});
     if (change.removed) continue;
     versions.back().value = change.value;
-    if (change.key.starts_with("a/counter/")) continue;  // Only these keys repeat their values.
     const auto [before, fresh] = values_.try_emplace(std::string(change.value), change.revision);
-    if (fresh || !wrong_.empty()) continue;
+    if (fresh || !wrong_.empty() || repeats_values(change.key)) continue;
     wrong_ = "TWICE: the write of " + text_of(versions.back().value) + " is applied at revision " +
              to_string(before->second) + " and at " + to_string(change.revision);
   }

@@ -76,6 +76,8 @@ class KeySpace final : kv::ChangeObserver {
   /// A client was told that this was written. Nothing: a delete.
   std::string acknowledged(const std::string& key, kv::Revision revision,
                            const std::optional<std::string>& value) const;
+  /// The counters of LogClients can have a value again. Every other write has a value of its own.
+  static bool repeats_values(std::string_view key) { return key.starts_with("a/counter/"); }
   bool is_applied(const std::string& value) const { return values_.contains(value); }
 
   /// The revision of the key's first change after this one.

@@ -89,7 +89,9 @@ class SerialOrder {
   std::string judge() {
     order_by_time(events_, graph_);
     if (std::string wrong = find_writers(); !wrong.empty()) return wrong;
-    for (const std::string& key : truth_.keys("", "")) order_writes(key);
+    for (const std::string& key : truth_.keys("", "")) {
+      if (!KeySpace::repeats_values(key)) order_writes(key);
+    }
     if (std::string wrong = order_reads(); !wrong.empty()) return wrong;
     const std::vector<size_t> left = graph_.unordered();
     if (left.empty()) return find_phantom(counts(), versions_, graph_);
