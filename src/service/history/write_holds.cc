@@ -114,16 +114,17 @@ bool WriteHolds::has_time(GroupId range, const Payer& payer, uint64_t attempt) c
       debt_ns(key_of(range, of_tenant, payer), now) < debt_ns_max) {
     return true;
   }
-  const auto paid_at = [&, &debts = paid_at_](Account account) {
-    const auto found = debts.find(key_of(range, account, payer));
-    return found == debts.end() ? now : found->second;
-  };
+  env::MonotonicTime paid_at = now;
+  for (const Account account : {of_range, of_tenant}) {
+    const auto found = paid_at_.find(key_of(range, account, payer));
+    if (found != paid_at_.end()) paid_at = std::max(paid_at, found->second);
+  }
   // A checkpoint that joins a standing one of its tenant adds little to the delay. That offer ends
   // with the first of them, whose release is charged for all.
   const auto admits_companion = [&](const Standing& each) {
     const Payer& other = each.hold.payer;
     if (!other.is_checkpoint || other.is_backup || other.tenant != payer.tenant) return false;
-    return std::max(paid_at(of_range), paid_at(of_tenant)) - now < debt_limit_ns(other);
+    return paid_at - now < debt_limit_ns(other);
   };
   if (const auto standing = holds_.find(range); payer.is_checkpoint && standing != holds_.end()) {
     return std::ranges::any_of(standing->second, admits_companion);
