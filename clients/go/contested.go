@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"strconv"
 	"sync"
 	"time"
 )
@@ -24,8 +25,9 @@ type contest struct {
 }
 
 // learn remembers the key of the operation that the response to a transaction names, if there is one.
-func (c *contestedKeys) learn(then []Op, index *int, now contest) {
-	if index == nil || *index < 0 || *index >= len(then) || then[*index].kind == opAppend {
+func (c *contestedKeys) learn(then []Op, header string, now contest) {
+	index, err := strconv.Atoi(header)
+	if err != nil || index < 0 || index >= len(then) || then[index].kind == opAppend {
 		return
 	}
 	c.mutex.Lock()
@@ -36,7 +38,7 @@ func (c *contestedKeys) learn(then []Op, index *int, now contest) {
 	for _, op := range then {
 		delete(c.told, op.key)
 	}
-	oldest := then[*index].key
+	oldest := then[index].key
 	if c.told[oldest] = now; len(c.told) <= contestedKeysMax {
 		return
 	}

@@ -13,7 +13,7 @@ func TestAContestedKeyIsMarkedUntilItRestsForAMinuteInItsOwnCluster(t *testing.T
 		return put.Contested
 	}
 	then := []Op{OpPut("a", nil)}
-	keys.learn(then, new(int), contest{1, time.Second})
+	keys.learn(then, "0", contest{1, time.Second})
 	if isMarked(2, time.Second) || !isMarked(1, time.Minute) || !isMarked(1, 119*time.Second) {
 		t.Error("the mark reaches another cluster, or ends while the key is in use")
 	}

@@ -143,7 +143,6 @@ type outcome struct {
 	Succeeded bool
 	Index     uint64 `json:"index,string"`
 	Results   []jsonResult
-	Contested *int
 }
 
 type jsonResult struct {

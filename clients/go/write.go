@@ -118,7 +118,7 @@ func (k *Keyspace) write(ctx context.Context, w write, earlier *stamp) (TxnResul
 	}
 	o := r.result.(*outcome)
 	if k.group == "" && earlier == nil {
-		k.caller.contested.learn(w.then, o.Contested, contest{a.epoch, clock()})
+		k.caller.contested.learn(w.then, a.field("Multiraft-Contested"), contest{a.epoch, clock()})
 	}
 	return k.resultOf(&w, o)
 }

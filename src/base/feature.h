@@ -82,7 +82,6 @@ enum class Feature : uint32_t {
   kRestoredPorts = 7,        ///< A restore brings back the former ports of stores.
   kStoreRequestLimits = 7,   ///< Each store limits its transactions and requests by own settings.
   kKeptResults = 7,          ///< Moves of ranges do not displace the result of a node's removal.
-  kAppends = 7,              ///< The operation `append`.
   kContestedKeys = 7,        ///< A transaction can name its home, and share a turn at it.
   kSharedFeeds = 7,          ///< Applications create feeds, and workers share one by parts.
 };

@@ -129,14 +129,11 @@ struct TransactionResult {
   bool succeeded = false;
   uint64_t index = 0;
   typename Storage::template List<OperationResult<Storage>> results;
-  std::optional<uint64_t> contested{};
 
   static void fields(auto& io, auto& self) {
     io(kFlag, "succeeded", self.succeeded);
     io(kDigits, "index", self.index);
     io(kObject, "results", self.results);
-    io(kCount, "contested", self.contested,
-       "The index of an operation of `then` whose key other transactions had locked");
   }
 };
 

@@ -112,14 +112,12 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
   out += "}\n";
 }
 
-void write_outcome(TextWriter& writer, const service::WriteAnswer& answer) {
-  const kv::Outcome& outcome = answer.outcome;
+void write_outcome(TextWriter& writer, const kv::Outcome& outcome) {
   const auto result_at = [&outcome](size_t i) { return result_response(outcome.results[i]); };
-  responses::write_json(
-      writer, responses::TransactionResult<Borrowed>{.succeeded = outcome.succeeded,
-                                                     .index = outcome.revision.value,
-                                                     .results = {outcome.results.size(), result_at},
-                                                     .contested = answer.contested});
+  responses::write_json(writer, responses::TransactionResult<Borrowed>{
+                                    .succeeded = outcome.succeeded,
+                                    .index = outcome.revision.value,
+                                    .results = {outcome.results.size(), result_at}});
   writer.text() += '\n';
 }
 

@@ -18,7 +18,7 @@ void write_key_text(TextWriter& writer, std::string_view key, const service::Rea
 void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
                 std::string_view token);
 /// {"succeeded":true,"index":"9","results":[...]}
-void write_outcome(TextWriter& writer, const service::WriteAnswer& answer);
+void write_outcome(TextWriter& writer, const kv::Outcome& outcome);
 /// {"results":[{"items":[...]},...],"consistent":true,"reserved":false}
 void write_refresh(TextWriter& writer, const keyspace::RefreshAnswer& answer);
 /// {"results":[{"status":204,"etag":"7"},...]}

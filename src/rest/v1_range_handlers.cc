@@ -85,8 +85,11 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
     return fill_problem(exchange, api::status_problem(error, NodeId(), false));
   }
   if (!was_written(exchange, answer.outcome)) return;
+  // It is a header because a retry must get the same body.
+  if (answer.contested)
+    exchange.response.add_header("Multiraft-Contested", uint64_t{*answer.contested});
   fill_charged_json(
-      exchange, [&](TextWriter& out) { write_outcome(out, answer); }, kOnlyReads);
+      exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); }, kOnlyReads);
 }
 
 void on_refresh(http::Exchange& exchange, const keyspace::RefreshAnswer& answer) {

@@ -1,7 +1,6 @@
 """The marks on keys that a node has reported as contested. The proxy makes most of the reports."""
 
 import base64
-import dataclasses
 import json
 
 import pytest
@@ -15,9 +14,7 @@ def reporting(index):
     def edit(response):
         if b'"succeeded"' not in response.body:
             return response
-        body = json.dumps(json.loads(response.body) | {"contested": index}).encode()
-        edited = dataclasses.replace(response, body=body)
-        return edited.with_header("Content-Length", str(len(body)))
+        return response.with_header("Multiraft-Contested", str(index))
 
     return edit
 

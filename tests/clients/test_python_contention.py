@@ -59,6 +59,6 @@ def test_ContestedKey_IsMarkedUntilItRestsForAMinute_InItsOwnCluster():
         return {"then": [{"put": {"key_base64": "YQ"}}], "else": []}
 
     contested = ContestedKeys()
-    contested.learn(body(), {"contested": 0}, 0, 100)
+    contested.learn(body(), {"multiraft-contested": "0"}, 0, 100)
     assert [is_marked(1, 100), is_marked(0, 159), is_marked(0, 218)] == [False, True, True]
     assert not is_marked(0, 278)

@@ -146,10 +146,10 @@ def test_LockedKey_IsNamed_AndNeedsNoLockOnceItIsMarked(across):
         busy = {"put": {"key": across.b, "value": "x", **mark}}
         response = across.send(put(f"a{uuid4()}", "x"), busy)
         assert response.status == 200, response
-        return response.json().get("contested")
+        return response.headers.get("Multiraft-Contested")
 
     with ThreadPoolExecutor(8) as pool:
-        eventually(lambda: 1 in list(pool.map(lambda _: write(), range(40))), "a lock is met")
+        eventually(lambda: "1" in list(pool.map(lambda _: write(), range(40))), "a conflict")
         assert set(pool.map(lambda _: write(contested=True), range(80))) == {None}
 
 

@@ -25,7 +25,8 @@ def test_Feed_KeepsItsConsumerAndCheckpoints_AndPartsWaitForTheLastNode(cluster:
         node.bin = BIN
         node.start().wait_ready()
         if node.id < 3:
-            assert "version" in node.ask("PUT", "/v1/feeds/shared", shared).json()["detail"]
+            eventually(lambda node=node: "cluster version 7" in node.request(
+                "PUT", "/v1/feeds/shared", shared).text(), "the refusal names the version")
         for reader in cluster:
             key = f"k/{node.id}{reader.id}"
             put(reader, key, b"v")

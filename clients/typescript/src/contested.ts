@@ -9,8 +9,8 @@ export class ContestedKeys {
   readonly #told = new Map<string, { era: number; at: number }>();
 
   /** Remembers the key of the operation that the response to a transaction names, if any. */
-  learn(body: TxnBody, index: number | undefined, era: number, now: number) {
-    const operation = typeof index === "number" ? body.then?.[index] : undefined;
+  learn(body: TxnBody, index: number, era: number, now: number) {
+    const operation = body.then?.[index];
     const key = operation && operandOf(operation)?.key_base64;
     if (!key) return;
     for (const each of body.then ?? []) this.#told.delete(operandOf(each)?.key_base64 ?? "");

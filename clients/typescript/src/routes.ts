@@ -24,7 +24,6 @@ const MARKED_CALLS: TxnCall[] = ["txn", "batch", "transact"];
 export interface Outcome {
   succeeded: boolean;
   index: string;
-  contested?: number;
   results: {
     get?: JsonItem; put?: { etag: string }; delete?: { deleted: boolean }; add?: { value?: string };
     append?: JsonItem;
@@ -121,7 +120,7 @@ export class Routes {
     const reply = hasWrites(transaction)
       ? await this.write({ call, body }, limits)
       : await this.caller.call(this.#txnRequest(body, limits), limits);
-    const index = (reply.json as Outcome).contested;
+    const index = Number(reply.headers["multiraft-contested"] ?? NaN);
     if (isSharded) contested.learn(transaction, index, era, performance.now());
     return this.resultOf(transaction, reply);
   }

@@ -17,12 +17,12 @@ class ContestedKeys:
         # By the number of the client's cluster, and the key in base64.
         self._told_at: dict[tuple[int, str], float] = {}
 
-    def learn(self, body: Json, outcome: Json, era: int, time: float) -> None:
+    def learn(self, body: Json, headers: dict[str, str], era: int, time: float) -> None:
         """Remembers the key that the response to a transaction names, if there is one."""
-        index = outcome.get("contested")
-        if type(index) is not int or not 0 <= index < len(body["then"]):
+        index = headers.get("multiraft-contested", "")
+        if not index.isdecimal() or int(index) >= len(body["then"]):
             return
-        (fields,) = body["then"][index].values()
+        (fields,) = body["then"][int(index)].values()
         if key := fields.get("key_base64"):
             used = {(era, each.get("key_base64")) for op in body["then"] for each in op.values()}
             others = [each for each in self._told_at.items() if each[0] not in used]

@@ -222,7 +222,7 @@ class Keys:
         else:
             response = await self.caller.call(self._txn_request(encoded, False), deadline)
         if self.group is None:
-            contested.learn(body, response.document, era, now())
+            contested.learn(body, response.headers, era, now())
         return self._outcome(body, response)
 
     async def commit(
