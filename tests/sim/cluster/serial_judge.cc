@@ -89,9 +89,7 @@ class SerialOrder {
   std::string judge() {
     order_by_time(events_, graph_);
     if (std::string wrong = find_writers(); !wrong.empty()) return wrong;
-    for (const std::string& key : truth_.keys("", "")) {
-      if (!KeySpace::repeats_values(key)) order_writes(key);
-    }
+    for (const std::string& key : truth_.keys("", "")) order_writes(key);
     if (std::string wrong = order_reads(); !wrong.empty()) return wrong;
     const std::vector<size_t> left = graph_.unordered();
     if (left.empty()) return find_phantom(counts(), versions_, graph_);
@@ -128,7 +126,9 @@ class SerialOrder {
     for (const KeySpace::Version& version : truth_.versions(key)) {
       const size_t node = node_of(version);
       const bool commutes = version.value && commuting_.contains(*version.value);
-      if (version.value) places_[*version.value] = {&ordered, ordered.size()};
+      if (version.value && !KeySpace::repeats_values(key)) {
+        places_[*version.value] = {&ordered, ordered.size()};
+      }
       for (auto earlier = ordered.rbegin();; ++earlier) {
         if (!commutes || !earlier->commutes) graph_.order(earlier->writer, node);
         if (!earlier->commutes) break;
