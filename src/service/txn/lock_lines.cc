@@ -36,7 +36,12 @@ bool is_covered(const kv::Claim& claim, std::span<const kv::Claim> held) {
 
 bool LockLines::advance(Request& request, const kv::TxnTable& locks,
                         std::span<const kv::Claim> inherited) {
-  if (request.is_behind_span_ && !request.yields_to_spans) leave_last_line(request);
+  if (request.is_behind_span_) {
+    // Those that have yielded do not need this key, and must not take it one after the other.
+    const auto is_span = [](const Waiter& other) { return !other.request->passed_.empty(); };
+    const bool has_span = std::ranges::any_of(request.joined_.back()->second, is_span);
+    if (!has_span || !request.yields_to_spans) leave_last_line(request);
+  }
   for (;;) {
     if (!request.holds_joined_) {
       if (!is_turn(request, locks)) return false;

@@ -324,6 +324,19 @@ TEST_F(SharedQueueTest, LockThatMustNotWait_WaitsBrieflyForTheTurnOfARead) {
   EXPECT_EQ(outcomes_['c'].code, kv::ResultCode::kApplied);
 }
 
+TEST_F(SharedQueueTest, LocksThatHaveYieldedToASpan_GoOnTogether) {
+  lock('a', LockMode::kWrite);
+  EXPECT_EQ(next(), "a");
+  take_turn('r', {"c", "z"});
+  lock('b', {{}, {use_of("m", LockMode::kWrite)}, {}});
+  lock('c', {{}, {use_of("n", LockMode::kWrite)}, {}});
+  finish("a");
+  EXPECT_EQ(next(), "r");
+  end_turn('r');
+  env_.advance(env::kMillisecond / 2);
+  EXPECT_EQ(next(1), "bc");
+}
+
 TEST_F(SharedQueueTest, PassingReservations_ShareTheirTurn_AndKeepOutOnlyLocks) {
   lock('a', LockMode::kWrite);
   for (const char name : {'p', 'q'}) take_turn(name, {"k", {}, 1, 0, LockMode::kPassing}, 500);
