@@ -161,7 +161,9 @@ bool Attempt::may_counts_hold(const Piece& rest) const {
 }
 
 void Attempt::send(const Piece& piece) {
-  const bool waits = mode_ == Mode::kInOrder;
+  // The only lock step of a short attempt cannot deadlock, because its decide step never waits.
+  const bool is_only_step = is_short() && open_.empty() && under_way_ == 0 && parts_.empty();
+  const bool waits = mode_ == Mode::kInOrder || is_only_step;
   MR_ASSERT_MSG(!waits || under_way_ == 0, "an attempt that waits locks one piece at a time");
   kv::Step step{.kind = id_ ? kv::Step::Kind::kLock : kv::Step::Kind::kBegin,
                 .id = id_.value_or(kv::TxnId{std::string(plan_->home), {}}),

@@ -349,18 +349,9 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
     const bool gives_way = request.id && request.awaited() != nullptr &&
                            now - place->arrival > kReservedWaitNs &&
                            range.long_reserved.contains(*request.awaited());
-    // The turn of a read soon ends, and a refusal would make the transaction take a slower way with
-    // longer locks. This wait is out of order, so its time limit must break any deadlock.
-    const auto waits_for_reads = [&] {
-      const auto is_read = [](const Entry& other) { return other.keys && !other.is_reservation(); };
-      const auto is_taken = [&](const kv::Claim& claim) {
-        return locks.is_locked(claim) || range.reserved.first_in(claim.start, claim.behind());
-      };
-      return request.id && now - place->arrival < 2 * commit_allowance_ns() &&
-             std::ranges::any_of(range.entries, is_read) &&
-             std::ranges::none_of(request.claims, is_taken);
-    };
-    if (place->command.may_wait ? gives_way : !waits_for_reads()) {
+    const bool waits_in_order =
+        place->command.may_wait && !(request.id && request.id->has_ticket());
+    if (waits_in_order ? gives_way : !waits_briefly(range, *place)) {
       kv::Outcome locked{.code = kv::ResultCode::kLocked, .revision = {}};
       if (const std::string* const key = request.awaited()) {
         locked.results.push_back({.value = SharedBytes::copy_of(*key)});
@@ -382,6 +373,23 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
   }
   place->has_waited = true;
   return true;
+}
+
+/// A refusal makes a transaction take a slower way with longer locks. So the lock of a first
+/// attempt waits for the turn of a read, and if it is the only lock, also for one earlier
+/// transaction. The time limit breaks the deadlocks of the former, and keeps the ticket of the
+/// latter valid.
+bool LockQueue::waits_briefly(const Range& range, const Entry& step) const {
+  const LockLines::Request& request = step.place;
+  if (!request.id || clock_.now() - step.arrival >= 2 * commit_allowance_ns()) return false;
+  if (step.command.may_wait && (step.has_waited || request.rivals() == 0)) return true;
+  const auto is_read = [](const Entry& other) { return other.keys && !other.is_reservation(); };
+  const auto is_taken = [&](const kv::Claim& claim) {
+    return range.reader->transactions()->is_locked(claim) ||
+           range.reserved.first_in(claim.start, claim.behind());
+  };
+  return std::ranges::any_of(range.entries, is_read) &&
+         std::ranges::none_of(request.claims, is_taken);
 }
 
 bool LockQueue::fails_early(Range& range, Place place, const std::string* key) {

@@ -66,8 +66,8 @@ class LockQueue {
         has_other_leader_(std::move(has_other_leader)),
         reservations_(reservations) {}
 
-  /// Proposes the command when it holds its keys. Only a step that must not wait, or a kLock that
-  /// has waited long for a reservation, gets kLocked, usually with the key as the value of a
+  /// Proposes the command when it holds its keys. Only a step that must not wait long, or a kLock
+  /// that has waited long for a reservation, gets kLocked, usually with the key as the value of a
   /// result. Only one with Step::fails_early gets kConditionFailed.
   /// At the deadline of its account it fails with kUnavailable, and was not applied. So does a
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
@@ -167,6 +167,7 @@ class LockQueue {
   bool look_at(Range& range, Place place, bool is_frozen, bool is_news,
                std::span<const kv::Claim> inherited = {});
   void look_at_reads(Range& range, bool is_frozen);
+  bool waits_briefly(const Range& range, const Entry& step) const;
   /// Ends a command whose comparisons fail. Unless null, `key` is the only one that has changed.
   bool fails_early(Range& range, Place place, const std::string* key);
   void propose(Range& range, Place place);

@@ -337,6 +337,27 @@ TEST_F(SharedQueueTest, LocksThatHaveYieldedToASpan_GoOnTogether) {
   EXPECT_EQ(next(1), "bc");
 }
 
+TEST_F(SharedQueueTest, OnlyLockOfAShortAttempt_WaitsBriefly_IfItIsTheFirstInLine) {
+  const auto lock_with_ticket = [this](char name) {
+    write(name,
+          kv::encode_step({.kind = kv::Step::Kind::kLock,
+                           .id = {std::string(1, name), kv::Revision(kv::TxnId::kTicketBit | 1)},
+                           .waits = true,
+                           .part = {{}, {use_of("k", LockMode::kWrite)}, {}},
+                           .shares = true}));
+  };
+  lock('a', LockMode::kWrite);
+  EXPECT_EQ(next(), "a");
+  for (const char name : {'b', 'c'}) lock_with_ticket(name);
+  EXPECT_EQ(next(1), "c");
+  EXPECT_EQ(next(100), "b");
+  for (const char name : {'b', 'c'}) EXPECT_EQ(outcomes_[name].code, kv::ResultCode::kLocked);
+  lock_with_ticket('d');
+  finish("a");
+  EXPECT_EQ(next(), "d");
+  EXPECT_EQ(outcomes_['d'].code, kv::ResultCode::kApplied);
+}
+
 TEST_F(SharedQueueTest, PassingReservations_ShareTheirTurn_AndKeepOutOnlyLocks) {
   lock('a', LockMode::kWrite);
   for (const char name : {'p', 'q'}) take_turn(name, {"k", {}, 1, 0, LockMode::kPassing}, 500);
