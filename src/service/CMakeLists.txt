@@ -22,7 +22,7 @@ mr_module(service
           fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc
           txn/queued_command.cc txn/refutation.cc
           txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
-          txn/lock_queue_weakness.cc txn/lock_budget.cc
+          txn/lock_queue_turns.cc txn/lock_queue_weakness.cc txn/lock_budget.cc
           fence_gate.cc
           loss_gate.cc trust_gate.cc
           forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
