@@ -203,11 +203,13 @@ RegistryOutcome Registry::run(const PutFeed& c) {
                       " exists with other parts, which cannot be changed: choose another name, or "
                       "delete that feed first");
     }
-    if (place->user == c.user && (place->is_compact || !c.makes_compact)) return nothing_to_do();
+    // An operator who names no user does not mean to take a feed away from its application.
+    const std::string user = c.user.empty() && place->is_created_by_user ? place->user : c.user;
+    if (place->user == user && (place->is_compact || !c.makes_compact)) return nothing_to_do();
     if (c.is_by_user && !place->is_created_by_user) return needs_operator(c.name, c.user);
-    place->is_created_by_user &= place->user == c.user;
+    place->is_created_by_user &= place->user == user;
     place->is_compact |= c.makes_compact;
-    place->user = c.user;
+    place->user = user;
     return store_feeds(std::move(feeds));
   }
   if (feeds.size() == kFeedsMax) {

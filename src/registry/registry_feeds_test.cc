@@ -236,6 +236,7 @@ TEST_F(RegistryFeeds, User_ChangesOnlyItsOwnFeeds_WhichEndWithIt) {
   ASSERT_TRUE(apply_(by("shop.eu", "shop.eu.index")).changed);
   ASSERT_TRUE(apply_(by("shop", "shop.index")).changed);
   EXPECT_TRUE(apply_(by("shop", "shop.audit")).is_ok());
+  EXPECT_FALSE(apply_(PutFeed{"shop.index", "a", "b", ""}).changed);
   PutFeed conversion = by("shop", "shop.audit");
   conversion.makes_compact = true;
   for (const RegistryCommand& command : std::vector<RegistryCommand>{
