@@ -6,6 +6,7 @@
 
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
+#include "kv/append.h"
 #include "service/administration.h"
 
 namespace multiraft::keyspace {
@@ -16,9 +17,10 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
  public:
   using Ranges = std::vector<service::KeyRange>;
 
-  Splitter(RequestScope scope, std::vector<std::string> keys, uint32_t sticky_seconds,
-           Router::Done<Ranges> done)
-      : scope_(std::move(scope)),
+  Splitter(Router& router, RequestScope scope, std::vector<std::string> keys,
+           uint32_t sticky_seconds, Router::Done<Ranges> done)
+      : router_(router),
+        scope_(std::move(scope)),
         keys_(std::move(keys)),
         sticky_seconds_(sticky_seconds),
         done_(std::move(done)),
@@ -28,6 +30,33 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
     while (next_ < keys_.size() && range_from(keys_[next_])) ++next_;
     if (next_ == keys_.size()) return await_index();
     if (scope_.has_ended()) return fail(abandoned_error());
+    keys_[next_].contains("00") ? look_for_log() : split_here();
+  }
+
+ private:
+  /// An append would remove a boundary among the future keys of its log, but that merge needs all
+  /// members, and can be refused. A log that this read does not find still has that remedy.
+  void look_for_log() {
+    const std::string& key = keys_[next_];
+    service::ScanQuery before{key.substr(0, key.find("00") + 2), key, /*items_max=*/1};
+    before.reverse = before.keys_only = true;
+    if (before.start == key) return split_here();
+    router_.scan(scope_.caller, std::move(before), service::Consistency::kLocal,
+                 [self = shared_from_this()](const Routed<service::ScanAnswer>& reply) {
+                   const kv::WallTime now = wall_time_of(self->scope_.ranges.clock);
+                   if (!reply.is_ok() || reply.value().page.items.empty() ||
+                       !kv::divides_log_of(reply.value().page.items.front().key,
+                                           self->keys_[self->next_], now)) {
+                     return self->split_here();
+                   }
+                   self->fail({StatusCode::kInvalidArgument,
+                               "one of the keys lies among the future entries of a log, which must "
+                               "stay in one range: split at an existing entry instead. Lower keys "
+                               "of this request have been split"});
+                 });
+  }
+
+  void split_here() {
     RangeRequest request{.kind = RangeRequest::Kind::kSplit, .key = keys_[next_++]};
     // Even a forwarded split is retried here, because it may have to wait for the range that the
     // previous key has created. That is safe: splitting at an existing boundary does nothing.
@@ -38,7 +67,6 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
                        });
   }
 
- private:
   /// Without hints, because lists of ranges must agree with the answer.
   std::optional<service::KeyRange> range_from(const std::string& key) const {
     std::optional<service::KeyRange> range = indexed_range(scope_.ranges.service.ranges(), key);
@@ -95,6 +123,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 
   void fail(service::Error error) { done_({{std::move(error)}}); }
 
+  Router& router_;
   const RequestScope scope_;
   const std::vector<std::string> keys_;
   uint32_t sticky_seconds_;  ///< 0 once that is done.
@@ -111,7 +140,8 @@ void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t
   RequestScope scope{*ranges_, service::authorized(caller)};
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  std::make_shared<Splitter>(std::move(scope), std::move(keys), sticky_seconds, std::move(done))
+  std::make_shared<Splitter>(*this, std::move(scope), std::move(keys), sticky_seconds,
+                             std::move(done))
       ->split_next();
 }
 

@@ -22,6 +22,9 @@ std::string log_tail(std::string_view prefix);
 std::string log_key(std::string_view prefix, uint64_t id, size_t number);
 /// True if the key has the form of an entry of this log.
 bool is_log_key(std::string_view prefix, std::string_view key);
+/// True if `key` is an entry that a log may have got by `now`, and a boundary at `boundary` would
+/// separate the next entry of that log from its tail.
+bool divides_log_of(std::string_view key, std::string_view boundary, WallTime now);
 /// False unless the key is the tail of a log whose prefix is not empty.
 bool is_log_tail(std::string_view key);
 

@@ -107,14 +107,24 @@ def test_Append_BelowAnotherKey_IsRefused_UntilThatIsGone(place):
 
 
 @pytest.mark.parametrize("suffixes", [["00"], ["m", "01"], ["001"], ["001", "002", "00f"]], ids=str)
-@pytest.mark.parametrize("is_empty", [False, True])
-def test_NoSplit_StopsALog(cluster, across, suffixes, is_empty):
+def test_NoSplit_StopsAnEmptyLog(cluster, across, suffixes):
     first = appended(across)
-    if is_empty:
-        across.results({"delete": {"key": first}})
+    across.results({"delete": {"key": first}})
     for suffix in suffixes:
         split(cluster[1], f"{across.b}/{suffix}")
     assert appended(across) > first
+
+
+def test_Split_AmongTheFutureKeysOfALog_IsRefused(cluster, across):
+    first = appended(across)
+    for suffix in "0007", "001", "00" + "f" * 18:
+        refused = cluster[2].ask("POST", "/v1/ranges/split", {"keys": [f"{across.b}/{suffix}"]})
+        assert refused.status == 400 and "future entries" in refused.json()["detail"]
+    for key in first, first + "0", f"{across.b}/01":
+        split(cluster[1], key)
+    assert appended(across) > first
+    across.results(put(f"{across.a}/{1:020}", "a number"))
+    split(cluster[1], f"{across.a}/001")
 
 
 def test_Append_KeepsABoundaryBetweenOtherData(cluster, across):

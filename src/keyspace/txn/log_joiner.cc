@@ -66,7 +66,10 @@ class LogJoiner : public std::enable_shared_from_this<LogJoiner> {
         caller_, service::MergeRanges{left->id, tail_range_.id, left->version, tail_range_.version},
         {.wait_ns = kMergeWaitNs},
         [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
-          self->again(reply.is_ok() ? "their merge has not ended yet" : reply.error().detail);
+          self->again(
+              reply.is_ok()
+                  ? "it needs all members of both ranges, and /v1/operations says what it waits for"
+                  : reply.error().detail);
         });
   }
 
