@@ -192,6 +192,22 @@ def test_Queue_RunsEachJobOnceAndInOrder_WhileWorkersJoinFailAndLeave(db):
     assert not failing and db.count("queue/share/") == 0
 
 
+def test_Queue_ThatIsRolledBackBesideItsWorker_RunsTheRestoredJobs(db):
+    def submit(job):
+        db.transact(lambda txn: work_queue.submit(txn, "topic", job))
+
+    submit("a")
+    [restored] = db.scan("queue/log/")
+    with ThreadPoolExecutor(1) as pool, db.share("queue/share/", work_queue.LOGS) as share:
+        pool.submit(work_queue.work, db, share, lambda txn, job: txn.add(b"files/" + job))
+        eventually(lambda: not db.count("queue/log/"), "an empty queue", 120)
+        [cursor] = db.scan("queue/cursor/")
+        db.batch([multiraft.Op.put(restored.key, "a"), multiraft.Op.delete(cursor.key)])
+        submit("b")
+        eventually(lambda: not db.count("queue/log/"), "an empty queue", 120)
+    assert [item.text for item in db.scan("files/")] == ["2", "1"]
+
+
 def test_Queue_OfAKilledWorker_IsTakenOver(db, run_program):
     db.transact(lambda txn: work_queue.submit(txn, "topic", "job"))
     killed = run_program(
