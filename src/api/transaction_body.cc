@@ -270,6 +270,9 @@ class TransactionParser {
     }
     const auto& field = *fields.begin();
     const std::optional<kv::Operation> named = operation_named(field.key(), is_batch_);
+    if (!named && operation_named(field.key(), /*is_batch=*/false)) {
+      return fail("has " + quoted_name(field.key()) + ", which needs POST /v1/txn");
+    }
     if (!named) return unknown(field.key());
     kv::Operation operation = *named;
     if (!field.value().is_object()) return fail("must hold an object such as {\"key\": \"a\"}");

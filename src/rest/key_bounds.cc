@@ -31,7 +31,8 @@ std::string take_bounds(api::SpanFields span, KeyBounds& bounds) {
     bounds.start = std::move(start).value_or("");
     bounds.end = end.value_or("");
     if (end && bounds.end.empty())
-      return "\"end\" is empty; leave it out to read up to the last key";
+      return "\"end\" is empty; give the first key after the span. Without \"end\", a request "
+             "reads or deletes up to the last key";
     if (end && bounds.end <= bounds.start) return "\"end\" must be greater than \"start\"";
   }
   if (bounds.start.size() > limits::kKeyBytesMax || bounds.end.size() > limits::kKeyBytesMax) {
