@@ -30,29 +30,29 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
     while (next_ < keys_.size() && range_from(keys_[next_])) ++next_;
     if (next_ == keys_.size()) return await_index();
     if (scope_.has_ended()) return fail(abandoned_error());
-    keys_[next_].contains("00") ? look_for_log() : split_here();
+    prefixes_ = kv::prefixes_divided_by(keys_[next_], wall_time_of(scope_.ranges.clock));
+    look_for_log();
   }
 
  private:
   /// An append would remove a boundary among the future keys of its log, but that merge needs all
   /// members, and can be refused. A log that this read does not find still has that remedy.
   void look_for_log() {
-    const std::string& key = keys_[next_];
-    service::ScanQuery before{key.substr(0, key.find("00") + 2), key, /*items_max=*/1};
-    before.reverse = before.keys_only = true;
-    if (before.start == key) return split_here();
-    router_.scan(scope_.caller, std::move(before), service::Consistency::kLocal,
+    if (prefixes_.empty()) return split_here();
+    KeySpan entries = kv::span_of_entries(prefixes_.back(), wall_time_of(scope_.ranges.clock));
+    service::ScanQuery first{std::move(entries.start), std::move(entries.end), /*items_max=*/1};
+    first.keys_only = true;
+    router_.scan(scope_.caller, std::move(first), service::Consistency::kLocal,
                  [self = shared_from_this()](const Routed<service::ScanAnswer>& reply) {
-                   const kv::WallTime now = wall_time_of(self->scope_.ranges.clock);
-                   if (!reply.is_ok() || reply.value().page.items.empty() ||
-                       !kv::divides_log_of(reply.value().page.items.front().key,
-                                           self->keys_[self->next_], now)) {
-                     return self->split_here();
+                   if (reply.is_ok() && !reply.value().page.items.empty() &&
+                       kv::is_log_key(self->prefixes_.back(), reply.value().page.items[0].key)) {
+                     return self->fail({StatusCode::kInvalidArgument,
+                                        "one of the keys lies among the future entries of a log, "
+                                        "which must stay in one range: split at an existing entry "
+                                        "instead. Lower keys of this request have been split"});
                    }
-                   self->fail({StatusCode::kInvalidArgument,
-                               "one of the keys lies among the future entries of a log, which must "
-                               "stay in one range: split at an existing entry instead. Lower keys "
-                               "of this request have been split"});
+                   self->prefixes_.pop_back();
+                   self->look_for_log();
                  });
   }
 
@@ -130,6 +130,7 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
   Router::Done<Ranges> done_;
   Retry retry_;
   size_t next_ = 0;
+  std::vector<std::string_view> prefixes_;  ///< Of the next key, which may still be those of logs.
 };
 
 }  // namespace

@@ -37,15 +37,21 @@ bool is_log_key(std::string_view prefix, std::string_view key) {
          key.find_first_not_of("0123456789abcdef", prefix.size()) == std::string_view::npos;
 }
 
-bool divides_log_of(std::string_view key, std::string_view boundary, WallTime now) {
+std::vector<std::string_view> prefixes_divided_by(std::string_view boundary, WallTime now) {
+  // The log passes a boundary within the next second before a merge could remove it.
+  const std::string soon = log_key({}, (now.value + 1'000) * 1'000, 0);
+  std::vector<std::string_view> prefixes;
+  for (size_t size = 1; size < boundary.size() && size <= kLogPrefixBytesMax; ++size) {
+    const std::string_view rest = boundary.substr(size);
+    if (soon < rest && rest <= kTailSuffix) prefixes.push_back(boundary.substr(0, size));
+  }
+  return prefixes;
+}
+
+KeySpan span_of_entries(std::string_view prefix, WallTime now) {
   constexpr uint64_t kEarliestId = 1'600'000'000'000'000;
   constexpr uint64_t kClockErrorMs = 60'000;
-  if (key.size() <= kLogSuffixBytes) return false;
-  const std::string_view prefix = key.substr(0, key.size() - kLogSuffixBytes);
-  // Hashes and numbers can have the form of an entry, but hardly that of a recent one.
-  return is_log_key(prefix, key) && key >= log_key(prefix, kEarliestId, 0) &&
-         key < log_key(prefix, (now.value + kClockErrorMs) * 1'000, 0) &&
-         boundary > log_key(prefix, (now.value + 1'000) * 1'000, 0) && boundary <= log_tail(prefix);
+  return {log_key(prefix, kEarliestId, 0), log_key(prefix, (now.value + kClockErrorMs) * 1'000, 0)};
 }
 
 bool is_log_tail(std::string_view key) {

@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kv/command.h"
+#include "multiraft/key_span.h"
 
 namespace multiraft::kv {
 
@@ -22,9 +24,11 @@ std::string log_tail(std::string_view prefix);
 std::string log_key(std::string_view prefix, uint64_t id, size_t number);
 /// True if the key has the form of an entry of this log.
 bool is_log_key(std::string_view prefix, std::string_view key);
-/// True if `key` is an entry that a log may have got by `now`, and a boundary at `boundary` would
-/// separate the next entry of that log from its tail.
-bool divides_log_of(std::string_view key, std::string_view boundary, WallTime now);
+/// The prefixes whose logs, if they exist, would have this boundary among their future keys.
+std::vector<std::string_view> prefixes_divided_by(std::string_view boundary, WallTime now);
+/// Where a log has its entries at this time. Hashes and numbers can have the form of an entry too,
+/// but are rarely in this span.
+KeySpan span_of_entries(std::string_view prefix, WallTime now);
 /// False unless the key is the tail of a log whose prefix is not empty.
 bool is_log_tail(std::string_view key);
 

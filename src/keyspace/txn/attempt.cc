@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/feature.h"
 #include "keyspace/txn/ending.h"
 #include "kv/append.h"
 #include "kv/range_descriptor.h"
@@ -162,7 +163,10 @@ bool Attempt::may_counts_hold(const Piece& rest) const {
 
 void Attempt::send(const Piece& piece) {
   // The only lock step of a short attempt cannot deadlock, because its decide step never waits.
-  const bool is_only_step = is_short() && open_.empty() && under_way_ == 0 && parts_.empty();
+  // A leader of an older version would let it wait until its ticket is void.
+  const bool is_only_step = is_short() && open_.empty() && under_way_ == 0 && parts_.empty() &&
+                            plan_->reservation == 0 &&
+                            has_feature(ranges_.peers.cluster_version(), Feature::kContestedKeys);
   const bool waits = mode_ == Mode::kInOrder || is_only_step;
   MR_ASSERT_MSG(!waits || under_way_ == 0, "an attempt that waits locks one piece at a time");
   kv::Step step{.kind = id_ ? kv::Step::Kind::kLock : kv::Step::Kind::kBegin,
