@@ -171,10 +171,15 @@ void NodeService::await_index(const host::Patience& patience, GroupId group,
                  until = std::min(now + kIndexLookNs, limited.deadline),
                  feed = context_.watch_feed->open(group, revision_of(group, permit)),
                  look = std::move(look)]() mutable {
-    wait_for_index(std::move(feed), index, executor_, until,
-                   [this, group, look = std::move(look)](bool) mutable {
-                     context_.host->read(group, host::ReadMode::kLocal, std::move(look));
-                   });
+    auto read = [this, group, look = std::move(look)](bool = false) mutable {
+      context_.host->read(group, host::ReadMode::kLocal, std::move(look));
+    };
+    // The feed disagrees with the permit, and may go on doing so. Reading at once would then spin.
+    if (feed->closed() || feed->history().end().applied >= index) {
+      executor_.run_at(context_.clock->now() + env::kMillisecond / 4, std::move(read));
+    } else {
+      wait_for_index(std::move(feed), index, executor_, until, std::move(read));
+    }
   });
 }
 

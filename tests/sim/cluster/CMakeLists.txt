@@ -75,6 +75,8 @@ endforeach()
 foreach(seed 48150 69979 83159 94439)
   add_test(NAME multiraft_sim_${seed} COMMAND multiraft_sim --replay ${seed})
 endforeach()
+# A read that waits for its index while the feed and the permit disagree.
+add_test(NAME multiraft_sim_872 COMMAND multiraft_sim --replay 872)
 # A node that stops with several connections open. A replay runs the seed twice.
 add_test(NAME multiraft_sim_history_91 COMMAND multiraft_sim --schedule history --replay 91)
 # The removal of a node cancels a promotion that the range has already made.
