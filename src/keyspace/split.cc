@@ -26,37 +26,38 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
         done_(std::move(done)),
         retry_(scope_.ranges.options.patience_ns) {}
 
-  void split_next() {
-    while (next_ < keys_.size() && range_from(keys_[next_])) ++next_;
-    if (next_ == keys_.size()) return await_index();
-    if (scope_.has_ended()) return fail(abandoned_error());
-    prefixes_ = kv::prefixes_divided_by(keys_[next_], wall_time_of(scope_.ranges.clock));
-    look_for_log();
-  }
-
- private:
   /// An append would remove a boundary among the future keys of its log, but that merge needs all
-  /// members, and can be refused. A log that this read does not find still has that remedy.
-  void look_for_log() {
-    if (prefixes_.empty()) return split_here();
-    KeySpan entries = kv::span_of_entries(prefixes_.back(), wall_time_of(scope_.ranges.clock));
+  /// members, and can be refused. A log that these reads do not find still has that remedy.
+  void look_for_logs() {
+    const kv::WallTime now = wall_time_of(scope_.ranges.clock);
+    while (prefixes_.empty() && checked_ < keys_.size()) {
+      const std::string& key = keys_[checked_++];
+      if (!range_from(key)) prefixes_ = kv::prefixes_divided_by(key, now);
+    }
+    if (prefixes_.empty() || scope_.has_ended() || scope_.ranges.is_stopped()) return split_next();
+    KeySpan entries = kv::span_of_entries(prefixes_.back(), now);
     service::ScanQuery first{std::move(entries.start), std::move(entries.end), /*items_max=*/1};
     first.keys_only = true;
     router_.scan(scope_.caller, std::move(first), service::Consistency::kLocal,
                  [self = shared_from_this()](const Routed<service::ScanAnswer>& reply) {
                    if (reply.is_ok() && !reply.value().page.items.empty() &&
                        kv::is_log_key(self->prefixes_.back(), reply.value().page.items[0].key)) {
-                     return self->fail({StatusCode::kInvalidArgument,
-                                        "one of the keys lies among the future entries of a log, "
-                                        "which must stay in one range: split at an existing entry "
-                                        "instead. Lower keys of this request have been split"});
+                     return self->fail(
+                         {StatusCode::kInvalidArgument,
+                          "one of the keys lies among the future entries of a log, which must stay "
+                          "in one range, so nothing was split: use an existing entry instead"});
                    }
                    self->prefixes_.pop_back();
-                   self->look_for_log();
+                   // A scan can fail before it returns, and the stack must not grow with the keys.
+                   self->scope_.ranges.later(0, [self] { self->look_for_logs(); });
                  });
   }
 
-  void split_here() {
+ private:
+  void split_next() {
+    while (next_ < keys_.size() && range_from(keys_[next_])) ++next_;
+    if (next_ == keys_.size()) return await_index();
+    if (scope_.has_ended()) return fail(abandoned_error());
     RangeRequest request{.kind = RangeRequest::Kind::kSplit, .key = keys_[next_++]};
     // Even a forwarded split is retried here, because it may have to wait for the range that the
     // previous key has created. That is safe: splitting at an existing boundary does nothing.
@@ -130,7 +131,9 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
   Router::Done<Ranges> done_;
   Retry retry_;
   size_t next_ = 0;
-  std::vector<std::string_view> prefixes_;  ///< Of the next key, which may still be those of logs.
+  size_t checked_ = 0;
+  /// Of the last key that is being checked. They may be the prefixes of logs.
+  std::vector<std::string_view> prefixes_;
 };
 
 }  // namespace
@@ -143,7 +146,7 @@ void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   std::make_shared<Splitter>(*this, std::move(scope), std::move(keys), sticky_seconds,
                              std::move(done))
-      ->split_next();
+      ->look_for_logs();
 }
 
 }  // namespace multiraft::keyspace

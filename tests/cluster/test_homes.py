@@ -11,6 +11,7 @@ from tcp_proxy import TcpProxy
 
 pytestmark = pytest.mark.long
 ONE_WAY_S = 0.15
+OTHER_ZONE_S = 0.02  # The latency that a proxy adds to one link.
 
 
 def puts(*keys: str) -> dict[str, Any]:
@@ -49,7 +50,7 @@ def test_LocalRead_AtANodeWithoutAReplica_AvoidsTheDistantLeader(new_cluster: An
 
     def delay(sent: bytes) -> bool:
         forwarded.append(sent)
-        time.sleep(0.02)
+        time.sleep(OTHER_ZONE_S)
         return True
 
     far = cluster.add(1)

@@ -118,9 +118,11 @@ def test_NoSplit_StopsAnEmptyLog(cluster, across, suffixes):
 def test_Split_AmongTheFutureKeysOfALog_IsRefused(cluster, across):
     first = appended(across)
     for suffix in "0007", "001", "00" + "f" * 18:
-        refused = cluster[2].ask("POST", "/v1/ranges/split", {"keys": [f"{across.b}/{suffix}"]})
+        keys = [across.a, f"{across.b}/{suffix}"]
+        refused = cluster[2].ask("POST", "/v1/ranges/split", {"keys": keys})
         assert refused.status == 400 and "future entries" in refused.json()["detail"]
-    for key in first, first + "0", f"{across.b}/01":
+    assert across.a not in starts(cluster[1])
+    for key in f"{across.b}/00", first, first + "0", f"{across.b}/01", f"{across.b}/m":
         split(cluster[1], key)
     assert appended(across) > first
     across.results(put(f"{across.a}/{1:020}", "a number"))
