@@ -64,9 +64,6 @@ def test_Parts_HaveTheirOwnKeysAndPositions_InEveryLanguage(drivers, cluster, pr
         error = successor.handle().failure("feed", feed=name, part=part, compact=True)
         assert error.kind == "FeedInUse"
         taken = successor.feed(name, part=part, compact=True, position=position, take_over=True)
-        # A node checks an acknowledgement against its copy of the registry, which this updates.
-        for node in cluster.nodes:
-            assert node.ask("GET", f"/v1/feeds/{name}").status == 200
         assert feed.failure("ack", position=position).kind == "FeedTakenOver"
         db.put(own + b"/new", b"")
         keys, _, position = read_through(taken, own + b"/new")

@@ -286,23 +286,28 @@ service::Refusal check_session(const FoundFeed& feed, FeedSession session) {
   return feed.is_current ? feed_in_use_error(feed) : outdated_feeds_error();
 }
 
-/// Reads the registry only if the copy on this node does not agree.
+/// A session may have been taken over through another node a moment ago. For a call without one,
+/// the registry is read only if the copy on this node does not agree.
 void look_up_for_session(RangeCaller& ranges, const Caller& caller, const std::string& name,
                          FeedSession session, Router::Done<FoundFeed> done) {
-  look_up_own_feed(
-      ranges, caller, name,
-      [&ranges, caller, name, session, done = std::move(done)](Routed<FoundFeed> known) mutable {
-        if (!known.is_ok()) return done(std::move(known));
-        select_part(known, session.part, /*is_consumer=*/true);
-        if (known.is_ok() && !check_session(known.value(), session)) return done(std::move(known));
-        look_up_feed(ranges, caller, name, auth::Role::kAdmin,
-                     [session, done = std::move(done)](Routed<FoundFeed> found) mutable {
-                       select_part(found, session.part, /*is_consumer=*/true);
-                       const service::Refusal refused =
-                           found.is_ok() ? check_session(found.value(), session) : std::nullopt;
-                       refused ? done({{*refused}}) : done(std::move(found));
-                     });
-      });
+  auto confirm = [&ranges, caller, name, session](Router::Done<FoundFeed> then) {
+    look_up_feed(ranges, caller, name, auth::Role::kAdmin,
+                 [session, then = std::move(then)](Routed<FoundFeed> found) mutable {
+                   select_part(found, session.part, /*is_consumer=*/true);
+                   const service::Refusal refused =
+                       found.is_ok() ? check_session(found.value(), session) : std::nullopt;
+                   refused ? then({{*refused}}) : then(std::move(found));
+                 });
+  };
+  if (session.number != 0) return confirm(std::move(done));
+  look_up_own_feed(ranges, caller, name,
+                   [confirm, session, done = std::move(done)](Routed<FoundFeed> known) mutable {
+                     if (!known.is_ok()) return done(std::move(known));
+                     select_part(known, session.part, /*is_consumer=*/true);
+                     if (known.is_ok() && !check_session(known.value(), session))
+                       return done(std::move(known));
+                     confirm(std::move(done));
+                   });
 }
 
 /// Records the first acknowledgement of a consumer.
