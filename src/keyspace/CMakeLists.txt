@@ -3,7 +3,7 @@ mr_module(keyspace
          watch/watches.h txn/transactions.h history/feeds.h history/snapshots.h fences.h
   SOURCES member_choice.cc batch.cc local_ranges.cc range_caller.cc remote_ranges.cc router.cc
           span_walk.cc split.cc range_codec.cc host_peers.cc answer_pacer.cc
-          exactly_once.cc group_router.cc peer_server.cc fences.cc span_commands.cc
+          exactly_once.cc group_router.cc peer_server.cc fences.cc span_commands.cc log_boundaries.cc
           watch/local_parts.cc watch/merged_watch.cc watch/poll_messages.cc watch/poll_server.cc
           watch/polled_parts.cc watch/watches.cc watch/held_answers.cc
           txn/attempt.cc txn/coordinator.cc txn/ending.cc txn/questions.cc

@@ -190,6 +190,9 @@ class Router {
   /// ranges that begin there, once the index here has them. May be repeated after any error.
   void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
              Done<std::vector<service::KeyRange>> done);
+  /// Refuses keys that must not become borders, because they would stop a log.
+  void check_boundaries(const Caller& caller, std::vector<std::string> keys,
+                        Callback<void(std::optional<service::Error>)> done);
 
   /// The keys of explicit groups.
   GroupRouter& groups() { return groups_; }

@@ -6,7 +6,6 @@
 
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
-#include "kv/append.h"
 #include "service/administration.h"
 
 namespace multiraft::keyspace {
@@ -17,40 +16,21 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
  public:
   using Ranges = std::vector<service::KeyRange>;
 
-  Splitter(Router& router, RequestScope scope, std::vector<std::string> keys,
-           uint32_t sticky_seconds, Router::Done<Ranges> done)
-      : router_(router),
-        scope_(std::move(scope)),
+  Splitter(RequestScope scope, std::vector<std::string> keys, uint32_t sticky_seconds,
+           Router::Done<Ranges> done)
+      : scope_(std::move(scope)),
         keys_(std::move(keys)),
         sticky_seconds_(sticky_seconds),
         done_(std::move(done)),
         retry_(scope_.ranges.options.patience_ns) {}
 
-  /// An append would remove a boundary among the future keys of its log, but that merge needs all
-  /// members, and can be refused. A log that these reads do not find still has that remedy.
-  void look_for_logs() {
-    const kv::WallTime now = wall_time_of(scope_.ranges.clock);
-    while (prefixes_.empty() && checked_ < keys_.size()) {
-      const std::string& key = keys_[checked_++];
-      if (!range_from(key)) prefixes_ = kv::prefixes_divided_by(key, now);
-    }
-    if (prefixes_.empty() || scope_.has_ended() || scope_.ranges.is_stopped()) return split_next();
-    KeySpan entries = kv::span_of_entries(prefixes_.back(), now);
-    service::ScanQuery first{std::move(entries.start), std::move(entries.end), /*items_max=*/1};
-    first.keys_only = true;
-    router_.scan(scope_.caller, std::move(first), service::Consistency::kLocal,
-                 [self = shared_from_this()](const Routed<service::ScanAnswer>& reply) {
-                   if (reply.is_ok() && !reply.value().page.items.empty() &&
-                       kv::is_log_key(self->prefixes_.back(), reply.value().page.items[0].key)) {
-                     return self->fail(
-                         {StatusCode::kInvalidArgument,
-                          "one of the keys lies among the future entries of a log, which must stay "
-                          "in one range, so nothing was split: use an existing entry instead"});
-                   }
-                   self->prefixes_.pop_back();
-                   // A scan can fail before it returns, and the stack must not grow with the keys.
-                   self->scope_.ranges.later(0, [self] { self->look_for_logs(); });
-                 });
+  void begin(Router& router, const Caller& caller) {
+    std::vector<std::string> missing = keys_;
+    std::erase_if(missing, [this](const std::string& key) { return range_from(key).has_value(); });
+    router.check_boundaries(caller, std::move(missing),
+                            [self = shared_from_this()](const service::Refusal& refused) {
+                              refused ? self->fail(*refused) : self->split_next();
+                            });
   }
 
  private:
@@ -124,29 +104,23 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
 
   void fail(service::Error error) { done_({{std::move(error)}}); }
 
-  Router& router_;
   const RequestScope scope_;
   const std::vector<std::string> keys_;
   uint32_t sticky_seconds_;  ///< 0 once that is done.
   Router::Done<Ranges> done_;
   Retry retry_;
   size_t next_ = 0;
-  size_t checked_ = 0;
-  /// Of the last key that is being checked. They may be the prefixes of logs.
-  std::vector<std::string_view> prefixes_;
 };
 
 }  // namespace
 
 void Router::split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
                    Done<std::vector<service::KeyRange>> done) {
-  if (auto refused = service::authorize(caller, auth::Role::kOperator)) return done({{*refused}});
   RequestScope scope{*ranges_, service::authorized(caller)};
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  std::make_shared<Splitter>(*this, std::move(scope), std::move(keys), sticky_seconds,
-                             std::move(done))
-      ->look_for_logs();
+  std::make_shared<Splitter>(std::move(scope), std::move(keys), sticky_seconds, std::move(done))
+      ->begin(*this, caller);
 }
 
 }  // namespace multiraft::keyspace

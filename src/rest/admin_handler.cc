@@ -86,26 +86,6 @@ bool allows_effect_of_cas(Call& call, const std::string& pem, GroupId store) {
   return false;
 }
 
-void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
-                  AfterChange then) {
-  service::ChangeOptions options;
-  options.wait_ns = kWaitDefaultNs;
-  std::string wrong = take_wait(query, options.wait_ns);
-  if (wrong.empty()) wrong = query.take_flag("force", options.force);
-  if (!wrong.empty()) return send_problem(*exchange, std::move(wrong));
-  auto answered = [then = std::move(then)](http::ExchangePtr waiting,
-                                           const service::ChangeAnswer& answer) mutable {
-    if (!answer.goes_on) return then(std::move(waiting), answer);
-    waiting->response.add_header("Location", "/v1/operations/" + to_string(answer.operation));
-    fill_text(*waiting, kJsonType, operation_reference_text(answer.operation));
-    waiting->response.status = 202;
-    waiting->finish();
-  };
-  const Caller caller = state_of(*exchange).caller();
-  service::Administration& admin = context_of(*exchange).admin;
-  admin.change(caller, std::move(change), options, if_ok(std::move(exchange), std::move(answered)));
-}
-
 /// Answers with what `text_of` makes of the group.
 AfterChange then_describe(GroupId group, std::string (*text_of)(const service::GroupInfo&)) {
   return [group, text_of](http::ExchangePtr exchange, const service::ChangeAnswer&) {
@@ -180,6 +160,26 @@ std::string take_wait(const api::Query& query, int64_t& wait_ns) {
   if (!wait || *wait < 0 || *wait > kWaitMaxNs) return "\"wait\" must be a time from 0s to 300s";
   wait_ns = *wait;
   return {};
+}
+
+void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
+                  AfterChange then) {
+  service::ChangeOptions options;
+  options.wait_ns = kWaitDefaultNs;
+  std::string wrong = take_wait(query, options.wait_ns);
+  if (wrong.empty()) wrong = query.take_flag("force", options.force);
+  if (!wrong.empty()) return send_problem(*exchange, std::move(wrong));
+  auto answered = [then = std::move(then)](http::ExchangePtr waiting,
+                                           const service::ChangeAnswer& answer) mutable {
+    if (!answer.goes_on) return then(std::move(waiting), answer);
+    waiting->response.add_header("Location", "/v1/operations/" + to_string(answer.operation));
+    fill_text(*waiting, kJsonType, operation_reference_text(answer.operation));
+    waiting->response.status = 202;
+    waiting->finish();
+  };
+  const Caller caller = state_of(*exchange).caller();
+  service::Administration& admin = context_of(*exchange).admin;
+  admin.change(caller, std::move(change), options, if_ok(std::move(exchange), std::move(answered)));
 }
 
 void start_change(Call& call, service::Change change, AfterChange then) {

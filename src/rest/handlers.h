@@ -157,6 +157,8 @@ std::string take_wait(const api::Query& query, int64_t& wait_ns);
 using AfterChange = Callback<void(http::ExchangePtr, const service::ChangeAnswer&)>;
 /// Starts a change. If it ends in time `then` answers; otherwise the answer is 202.
 void start_change(Call& call, service::Change change, AfterChange then);
+void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
+                  AfterChange then);
 void then_no_content(http::ExchangePtr exchange, const service::ChangeAnswer&);
 AfterChange then_members_of(GroupId group);
 

@@ -8,6 +8,7 @@
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/preconditions.h"
+#include "service/authorization.h"
 
 namespace multiraft::rest {
 namespace {
@@ -86,10 +87,18 @@ void put_rule(Call& call) {
   }
   // A client that sends back the rule that it has read is protected without knowing of ETags.
   if (!take_precondition(call, put.precondition, etag)) return;
-  start_change(call, put,
-               [rule = put.rule](http::ExchangePtr changed, const service::ChangeAnswer&) {
-                 send_rule(*changed, rule);
-               });
+  std::vector<std::string> boundaries{put.rule.start, put.rule.end};
+  call.context.router.check_boundaries(
+      call.caller, std::move(boundaries),
+      [exchange = std::move(call.exchange),
+       put = std::move(put)](const service::Refusal& refused) mutable {
+        if (exchange->is_abandoned()) return;
+        if (refused) return send_error(*exchange, *refused);
+        start_change(std::move(exchange), api::Query(), put,
+                     [rule = put.rule](http::ExchangePtr changed, const service::ChangeAnswer&) {
+                       send_rule(*changed, rule);
+                     });
+      });
 }
 
 void move_replica(Call& call) {

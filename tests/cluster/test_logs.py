@@ -129,6 +129,16 @@ def test_Split_AmongTheFutureKeysOfALog_IsRefused(cluster, across):
     split(cluster[1], f"{across.a}/001")
 
 
+def test_Rule_AmongTheFutureKeysOfALog_IsRefused(cluster, across):
+    first = appended(across)
+    for start, end in ("/", "/001"), ("/001", "0"):
+        rule = {"start": across.b + start, "end": across.b + end}
+        refused = cluster[2].ask("PUT", "/v1/placement/rules/log", rule)
+        assert refused.status == 400 and "future entries" in refused.json()["detail"]
+    assert cluster[2].ask("GET", "/v1/placement/rules/log").status == 404
+    assert appended(across) > first
+
+
 def test_Append_KeepsABoundaryBetweenOtherData(cluster, across):
     across.results(put(f"{across.b}/001", "x"))
     split(cluster[1], f"{across.b}/002")
