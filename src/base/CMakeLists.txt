@@ -5,6 +5,7 @@ mr_module(base
          progress.h returned_rights.h small_limits.h span.h span_index.h typed_duration.h
          range_groups.h reuse.h sorted_ids.h tagged_fields.h task.h typed_text.h version_range.h worker_budgets.h
          typed_path.h base64.h utf8.h checked_state.h upgrade_advice.h lost_keys.h revision_clock.h
+         thread_role.h
   SOURCES assert.cc coverage.cc crc32c.cc histogram.cc shared_bytes.cc status.cc version_range.cc
           typed_duration.cc typed_path.cc typed_text.cc base64.cc utf8.cc span.cc tagged_fields.cc
   DEPS mr_include PkgConfig::ISAL absl::any_invocable absl::flat_hash_map)

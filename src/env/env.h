@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "env/clock.h"
 #include "env/direct_writer.h"
@@ -12,6 +13,7 @@
 #include "env/executor.h"
 #include "env/file_system.h"
 #include "env/network.h"
+#include "env/shared_threads.h"
 
 namespace multiraft::env {
 
@@ -31,6 +33,9 @@ class Environment {
   virtual std::unique_ptr<Executor> start_executor(const std::string& name) = 0;
   /// Starts a thread for blocking work (file writes): post() and stop() only, without a poller.
   virtual std::unique_ptr<Executor> start_blocking_executor(const std::string& name) = 0;
+  /// Like start_executor() for each of the names, but the executors can share their threads.
+  virtual std::unique_ptr<SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) = 0;
   /// For files in `directory`, where it is tried out first. Call it on the thread of `owner`, which
   /// must come from start_executor(). kUnavailable, with the reason, if the system, its settings or
   /// the file system do not support it.

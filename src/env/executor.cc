@@ -3,6 +3,8 @@
 #include <future>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace multiraft::env {
 
 void Executor::run_and_wait(Task task) {
@@ -16,5 +18,7 @@ void Executor::run_and_wait(Task task) {
   post([alive = std::move(alive), task = std::move(task)]() mutable { task(); });
   destroyed.wait();
 }
+
+void Executor::enter() { MR_UNREACHABLE("this executor cannot be visited"); }
 
 }  // namespace multiraft::env

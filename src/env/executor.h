@@ -1,5 +1,5 @@
 #pragma once
-// Threads that run tasks: each Executor is one thread with a queue and timers.
+// Threads that run tasks: each Executor has a queue and timers, and one thread at a time.
 
 #include <cstdint>
 #include <functional>
@@ -15,7 +15,8 @@ namespace multiraft::env {
 using TimerId = uint64_t;  ///< 0 is never used.
 
 /// One thread that runs one task at a time, in the order in which they were posted. Everything that
-/// belongs to an executor is used on its thread only.
+/// belongs to an executor is used on its thread only, or during a Visit. The executors of
+/// SharedThreads change their thread between two tasks.
 class Executor {
  public:
   virtual ~Executor() = default;
@@ -38,6 +39,47 @@ class Executor {
   /// Ends the thread after the tasks already queued, and waits for it. Not to be called on its own
   /// thread. Tasks posted later are destroyed without running. Idempotent.
   virtual void stop() = 0;
+
+  /// Only in a deferred task, or in a task that was passed to this method. Runs `task` after the
+  /// executors that share the thread have run theirs. If there are none, that is within the call.
+  virtual void after_neighbours(Task task) { task(); }
+
+ private:
+  friend class Visit;
+  /// An executor that overrides none of these is only ever visited by itself.
+  virtual void enter();
+  virtual bool enter_if_neighbour() { return false; }
+  virtual void leave() {}
+};
+
+/// While this object exists, the calling thread acts as that of the executor, which runs no task
+/// meanwhile. In a task of that executor, it has no effect. An executor that others wait for must
+/// not itself wait for a visit.
+class Visit {
+ public:
+  struct IfNeighbour {};
+
+  /// Waits until the executor is between two tasks.
+  explicit Visit(Executor& host) : host_(host.in_executor() ? nullptr : &host) {
+    if (host_ != nullptr) host_->enter();
+  }
+  /// Never waits, and fails unless the executor shares the caller's thread.
+  Visit(Executor& host, IfNeighbour) {
+    if (host.in_executor()) return;
+    is_inside_ = host.enter_if_neighbour();
+    if (is_inside_) host_ = &host;
+  }
+  ~Visit() {
+    if (host_ != nullptr) host_->leave();
+  }
+  Visit(const Visit&) = delete;
+  Visit& operator=(const Visit&) = delete;
+
+  explicit operator bool() const { return is_inside_; }
+
+ private:
+  Executor* host_ = nullptr;  ///< Null if there is nothing to leave.
+  bool is_inside_ = true;
 };
 
 /// Makes a callback that may be called once, on any thread: it posts `work` with its arguments to

@@ -42,6 +42,10 @@ class CalendarEnvironment final : public env::Environment, public env::Clock {
   std::unique_ptr<env::Executor> start_blocking_executor(const std::string& name) override {
     return real_->start_blocking_executor(name);
   }
+  std::unique_ptr<env::SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override {
+    return real_->start_shared_threads(names);
+  }
   Result<std::unique_ptr<env::DirectWriter>> make_direct_writer(env::Executor& owner,
                                                                 const std::string& path) override {
     return real_->make_direct_writer(owner, path);

@@ -61,6 +61,10 @@ class MemoryEnvironment final : public Environment {
   std::unique_ptr<Executor> start_blocking_executor(const std::string& name) override {
     return real_->start_blocking_executor(name);
   }
+  std::unique_ptr<SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override {
+    return real_->start_shared_threads(names);
+  }
 
  private:
   const std::unique_ptr<Environment> real_;

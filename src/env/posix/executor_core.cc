@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/thread_role.h"
 #include "env/posix/posix_clock.h"
 
 namespace multiraft::env {
@@ -17,11 +18,30 @@ constexpr int64_t kBacklogNsMax = 50 * kMillisecond;
 /// Cancelled timers that may stay in the heap before it is rebuilt.
 constexpr size_t kDeadTimersMin = 64;
 
-thread_local const ExecutorCore* t_current = nullptr;
+/// Most visits end within a microsecond, which is much less than a sleep would cost.
+constexpr int kSpinsMax = 200;
+
+/// Its address identifies the thread.
+thread_local const char t_thread = 0;
 
 }  // namespace
 
-bool ExecutorCore::in_executor() const { return t_current == this; }
+ExecutorCore::ExecutorCore(std::shared_ptr<EventLoops> loops, size_t index)
+    : loops_(std::move(loops)),
+      index_(index),
+      reactor_(loops_->loops[index].poller(), index),
+      loop_(&loops_->loops[index]),
+      wanted_loop_(loop_.load()) {
+  loops_->cores[index] = this;
+}
+
+bool ExecutorCore::in_executor() const {
+  return holder_.load(std::memory_order_relaxed) == &t_thread;
+}
+
+bool ExecutorCore::is_on_its_threads() const {
+  return std::ranges::any_of(loops_->loops, &EventLoop::is_this_thread);
+}
 
 void ExecutorCore::post(Task task) {
   if (in_executor()) {
@@ -30,49 +50,116 @@ void ExecutorCore::post(Task task) {
     ++local_queued_;
     return;
   }
-  bool wake = false;
   {
-    MutexLock lock(mutex_);
+    const MutexLock lock(mutex_);
     if (stopping_) return;
     remote_.push_back(std::move(task));
-    // Only the first task of a batch must wake the thread, which then finds the others.
-    wake = std::exchange(sleeping_, false);
+    // Only the first task of a batch must wake the loop, which then finds the others.
+    if (std::exchange(has_woken_, true)) return;
   }
-  if (wake) reactor_.wake();
+  loop_.load()->wake(index_);
 }
 
 void ExecutorCore::request_stop() {
-  bool wake = false;
   {
-    MutexLock lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
-    wake = std::exchange(sleeping_, false);
   }
-  if (wake) reactor_.wake();
+  loop_.load()->wake(index_);
 }
 
-void ExecutorCore::run() {
-  t_current = this;
-  for (;;) {
-    const MonotonicTime now = monotonic_now();
-    if (priority_) priority_->begin_round(now);
-    run_ready(now);
-    run_completed();
-    run_due_timers();
-    run_completed();
-    const bool last_round = run_posted();
-    if (!deferred_.empty()) {
-      run_due_timers();
-      run_completed();
-    }
-    run_deferred();
-    if (last_round) break;
-    if (prepare_to_sleep()) sleep();
+// -- Entering and moving.
+
+void ExecutorCore::hold() { holder_.store(&t_thread, std::memory_order_relaxed); }
+
+void ExecutorCore::enter() {
+  for (int spins = 0; !entry_.try_lock(); ++spins) {
+    if (spins < kSpinsMax) continue;
+    entry_.lock();
+    break;
   }
-  priority_.reset();
-  drop_everything();
-  ended_.store(true, std::memory_order_release);
-  t_current = nullptr;
+  hold();
+}
+
+bool ExecutorCore::enter_if_neighbour() {
+  if (!loop_.load()->is_this_thread() || !entry_.try_lock()) return false;
+  hold();
+  return true;
+}
+
+bool ExecutorCore::enter_from(EventLoop& loop) {
+  // Without the first check, this loop could wait for a long task on the new one.
+  if (loop_.load() != &loop) return false;
+  enter();
+  if (loop_.load() != &loop || closed_) {
+    leave();
+    return false;
+  }
+  t_executor_role = this;
+  if (is_prioritized_) loop.prioritize();
+  return true;
+}
+
+void ExecutorCore::leave() {
+  const bool has_earlier_timer = !heap_.empty() && heap_.front().when < announced_timer_;
+  if (has_earlier_timer) announced_timer_ = heap_.front().when;
+  const bool must_wake = has_earlier_timer || has_work();
+  const void* const role = t_executor_role;
+  release();
+  t_executor_role = role;
+  if (must_wake) loop_.load()->wake(index_);
+}
+
+void ExecutorCore::release() {
+  EventLoop* const wanted = wanted_loop_.load(std::memory_order_relaxed);
+  const bool moves = wanted != loop_.load(std::memory_order_relaxed) && !closed_;
+  if (moves) move_to(*wanted);
+  t_executor_role = nullptr;
+  holder_.store(nullptr, std::memory_order_relaxed);
+  entry_.unlock();
+  if (moves) wanted->wake(index_);
+}
+
+void ExecutorCore::move_to(EventLoop& loop) {
+  {
+    const MutexLock lock(mutex_);
+    loop_.store(&loop);
+  }
+  reactor_.move_to(loop.poller());
+}
+
+void ExecutorCore::place(size_t loop) {
+  EventLoop* const wanted = &loops_->loops[loop];
+  wanted_loop_.store(wanted);
+  if (loop_.load() == wanted || !entry_.try_lock()) return;  // Whoever has entered moves it.
+  leave();
+}
+
+// -- The stages of a round.
+
+bool ExecutorCore::receive() {
+  // Some are left if the executor has moved in the middle of a round.
+  while (run_continued()) {
+  }
+  run_ready(monotonic_now());
+  run_completed();
+  run_due_timers();
+  run_completed();
+  run_posted();
+  return !local_.empty() && !is_last_round_;
+}
+
+bool ExecutorCore::has_work() const {
+  return !completed_.empty() || !local_.empty() || !deferred_.empty() || !continued_.empty() ||
+         (reactor_.has_completions() && !closed_);
+}
+
+MonotonicTime ExecutorCore::announce_first_timer() {
+  while (!heap_.empty() && !timers_.contains(heap_.front().id)) {
+    std::pop_heap(heap_.begin(), heap_.end());
+    heap_.pop_back();
+  }
+  return announced_timer_ = heap_.empty() ? EventLoop::kNever : heap_.front().when;
 }
 
 void ExecutorCore::run_ready(MonotonicTime now) {
@@ -104,9 +191,8 @@ void ExecutorCore::run_completed() {
   batch_.clear();
 }
 
-/// Runs the tasks posted before. True if a stop was requested: then all earlier tasks have run.
-bool ExecutorCore::run_posted() {
-  bool stopping = false;
+void ExecutorCore::run_posted() {
+  if (is_last_round_) return;
   batch_.swap(local_);
   for (Task& task : batch_) {
     std::exchange(task, nullptr)();
@@ -114,42 +200,48 @@ bool ExecutorCore::run_posted() {
   }
   batch_.clear();
   {
-    MutexLock lock(mutex_);
+    const MutexLock lock(mutex_);
     batch_.swap(remote_);
-    sleeping_ = false;
-    stopping = stopping_;
+    has_woken_ = false;
+    is_last_round_ = stopping_;
   }
   for (Task& task : batch_) std::exchange(task, nullptr)();
   batch_.clear();
-  return stopping;
 }
 
-void ExecutorCore::run_deferred() {
+bool ExecutorCore::run_deferred() {
+  if (!deferred_.empty()) {
+    run_due_timers();
+    run_completed();
+  }
   // Deferred tasks that defer again, or wait for tasks posted in this round, continue in the next
   // one.
+  is_deferring_ = !is_last_round_;
   size_t count = deferred_.size();
   while (count-- > 0 && deferred_.front().after_local <= local_ran_) {
     Task task = std::move(deferred_.front().task);
     deferred_.pop_front();
     task();
   }
+  is_deferring_ = false;
+  if (is_last_round_) end();
+  return !continued_.empty();
 }
 
-bool ExecutorCore::prepare_to_sleep() {
-  if (!completed_.empty() || !local_.empty() || !deferred_.empty()) return false;
-  MutexLock lock(mutex_);
-  if (!remote_.empty() || stopping_) return false;
-  sleeping_ = true;
-  return true;
+void ExecutorCore::after_neighbours(Task task) {
+  MR_ASSERT(in_executor());
+  if (!is_deferring_ || !loop_.load()->has_several_in_round()) return task();
+  continued_.push_back(std::move(task));
 }
 
-void ExecutorCore::sleep() {
-  while (!heap_.empty() && !timers_.contains(heap_.front().id)) {
-    std::pop_heap(heap_.begin(), heap_.end());
-    heap_.pop_back();
-  }
-  if (priority_) priority_->rest();
-  reactor_.wait(heap_.empty() ? nullptr : &heap_.front().when);
+bool ExecutorCore::run_continued() {
+  if (continued_.empty()) return false;
+  is_deferring_ = true;
+  batch_.swap(continued_);
+  for (Task& task : batch_) std::exchange(task, nullptr)();
+  batch_.clear();
+  is_deferring_ = false;
+  return !continued_.empty();
 }
 
 void ExecutorCore::defer(Task task) {
@@ -208,7 +300,7 @@ void ExecutorCore::attach(ExecutorResident& resident) {
 
 void ExecutorCore::detach(ExecutorResident& resident) { residents_.erase(&resident); }
 
-void ExecutorCore::drop_everything() {
+void ExecutorCore::end() {
   closed_ = true;
   // Destructors of tasks may close streams and cancel timers. So tasks are taken out of a container
   // before they are destroyed.
@@ -224,6 +316,10 @@ void ExecutorCore::drop_everything() {
   // Runs the completions with ECANCELED, whose handlers hold the residents.
   for (MonotonicTime now = monotonic_now(); reactor_.poll_one(now);) {
   }
+  ended_.store(true, std::memory_order_release);
+  ended_.notify_all();
+  if (loops_->cores_alive.fetch_sub(1) > 1) return;
+  for (EventLoop& loop : loops_->loops) loop.wake();
 }
 
 }  // namespace multiraft::env

@@ -50,7 +50,10 @@ class BusyLoopTest : public testing::Test {
     }
   }
 
-  ExecutorCore core_;
+  void run() { loops_->loops.front().run(); }
+
+  const std::shared_ptr<EventLoops> loops_ = std::make_shared<EventLoops>(1);
+  ExecutorCore core_{loops_, 0};
   std::list<Socket> sockets_;
   std::string buffer_ = std::string(2 * kUploadBytes, 'x');
   std::string order_;
@@ -81,7 +84,7 @@ TEST_F(BusyLoopTest, SlowCompletions_DoNotHoldUpTheRound) {
   for (size_t i = 0; i < kClients; ++i) receive(add_socket(), 'c');
   core_.post([this] { order_ += 'T'; });
   core_.request_stop();
-  core_.run();
+  run();
   EXPECT_LE(order_.find('T'), 2U);
 }
 
@@ -93,7 +96,7 @@ TEST_F(BusyLoopTest, RoundThatIsOutOfTime_StillServesAllPeers) {
   }
   core_.post([this] { order_ += 'T'; });
   core_.request_stop();
-  core_.run();
+  run();
   EXPECT_EQ(order_.find('T'), kClients);
 }
 
@@ -118,7 +121,7 @@ TEST_F(BusyLoopTest, TimerThatBecomesDueDuringAPostedTask_RunsBeforeTheDeferredO
     core_.run_at(monotonic_now(), [this] { order_ += 'T'; });
   });
   core_.request_stop();
-  core_.run();
+  run();
   EXPECT_EQ(order_, "Td");
 }
 

@@ -8,6 +8,7 @@
 #include "env/posix/posix_executor.h"
 #include "env/posix/posix_file_system.h"
 #include "env/posix/posix_listener.h"
+#include "env/posix/posix_shared_threads.h"
 #include "env/posix/resolver.h"
 #include "env/posix/system_random.h"
 #include "env/posix/uring_writer.h"
@@ -80,6 +81,10 @@ class PosixEnvironment final : public Environment {
   }
   std::unique_ptr<Executor> start_blocking_executor(const std::string& name) override {
     return std::make_unique<BlockingExecutor>(name);
+  }
+  std::unique_ptr<SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override {
+    return std::make_unique<PosixSharedThreads>(names);
   }
   Result<std::unique_ptr<DirectWriter>> make_direct_writer(Executor& owner,
                                                            const std::string& directory) override {

@@ -13,14 +13,23 @@ thread_local const BlockingExecutor* t_blocking = nullptr;
 }  // namespace
 
 PosixExecutor::PosixExecutor(const std::string& name)
-    : core_(std::make_shared<ExecutorCore>()),
-      thread_(start_thread(name, [core = core_] { core->run(); })) {}
+    : PosixExecutor(name, std::make_shared<EventLoops>(1)) {}
+
+PosixExecutor::PosixExecutor(const std::string& name, const std::shared_ptr<EventLoops>& loops)
+    : core_(std::make_shared<ExecutorCore>(loops, 0)),
+      thread_(start_thread(name, [core = core_, loops] { loops->loops.front().run(); })) {}
 
 PosixExecutor::~PosixExecutor() { stop(); }
 
+void PosixExecutor::run_and_wait(Task task) {
+  MR_ASSERT_MSG(in_executor() || !core_->is_on_its_threads(), "the two could share a thread");
+  Executor::run_and_wait(std::move(task));
+}
+
 void PosixExecutor::stop() {
-  MR_ASSERT_MSG(!in_executor(), "an executor cannot wait for its own end");
+  MR_ASSERT_MSG(!core_->is_on_its_threads(), "an executor cannot wait for its own end");
   core_->request_stop();
+  core_->wait_until_ended();
   MutexLock lock(join_mutex_);
   if (thread_.joinable()) thread_.join();
 }

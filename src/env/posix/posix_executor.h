@@ -12,10 +12,13 @@
 
 namespace multiraft::env {
 
-/// An ExecutorCore with its own thread. The destructor stops it.
+/// The destructor stops it.
 class PosixExecutor final : public Executor {
  public:
+  /// Starts a thread for this executor alone.
   explicit PosixExecutor(const std::string& name);
+  /// The caller runs the loops, and destroys this object only after they have ended.
+  explicit PosixExecutor(std::shared_ptr<ExecutorCore> core) : core_(std::move(core)) {}
   ~PosixExecutor() override;
 
   void post(Task task) override { core_->post(std::move(task)); }
@@ -25,11 +28,18 @@ class PosixExecutor final : public Executor {
   }
   void cancel(TimerId timer) override { core_->cancel(timer); }
   bool in_executor() const override { return core_->in_executor(); }
+  void run_and_wait(Task task) override;
   void stop() override;
+  void after_neighbours(Task task) override { core_->after_neighbours(std::move(task)); }
 
   const std::shared_ptr<ExecutorCore>& core() const { return core_; }
 
  private:
+  PosixExecutor(const std::string& name, const std::shared_ptr<EventLoops>& loops);
+  void enter() override { core_->enter(); }
+  bool enter_if_neighbour() override { return core_->enter_if_neighbour(); }
+  void leave() override { core_->leave(); }
+
   const std::shared_ptr<ExecutorCore> core_;
   Mutex join_mutex_;
   std::thread thread_ MR_GUARDED_BY(join_mutex_);

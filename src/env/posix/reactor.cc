@@ -1,13 +1,10 @@
 #include "env/posix/reactor.h"
 
 #include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <climits>
 #include <utility>
 
 #include "base/assert.h"
@@ -16,10 +13,6 @@
 namespace multiraft::env {
 namespace {
 
-constexpr size_t kEventsPerCall = 256;
-/// A single request takes several rounds of the event loop within microseconds. Asking the kernel
-/// in each of them would nearly always find nothing.
-constexpr int64_t kPollIntervalNs = 50'000;
 /// New events may belong to another lane, so they are also fetched while descriptors are ready.
 constexpr int64_t kBusyPollIntervalNs = 500'000;
 /// A descriptor whose last read has returned this much waits among the uploads.
@@ -27,36 +20,21 @@ constexpr ssize_t kUploadBytesMin = 16'384;
 /// A handler may look slow because its thread was preempted, so a lane waits at most this long.
 constexpr int64_t kLeadNsMax = 20 * kMillisecond;
 
-/// Rounded up, so that no deadline is early.
-int milliseconds_until(MonotonicTime deadline) {
-  const int64_t ns = deadline - monotonic_now();
-  if (ns <= 0) return 0;
-  return static_cast<int>(std::min<int64_t>((ns + kMillisecond - 1) / kMillisecond, INT_MAX));
-}
-
 }  // namespace
 
-Reactor::Reactor()
-    : epoll_(::epoll_create1(EPOLL_CLOEXEC)), wake_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
-  MR_ASSERT_MSG(epoll_ && wake_, "no descriptors for an event loop");
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLET;  // Edge-triggered: nobody has to read the number.
-  event.data.ptr = nullptr;
-  MR_ASSERT(::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event) == 0);
-}
-
 bool Reactor::poll_one(MonotonicTime& now) {
-  const int64_t age_ns = now - fetched_at_;
+  take_events();
+  const int64_t age_ns = now - poller_->fetched_at();
   if (age_ns < kBusyPollIntervalNs && run_one(now)) return true;
-  if (age_ns < kPollIntervalNs) return false;
-  fetch_events(0);
+  if (age_ns < Poller::kIntervalNs) return false;
+  fetch_events();
   return run_one(now);
 }
 
 void Reactor::poll_prioritized() {
   constexpr int kFetchesMax = 64;
   constexpr size_t kFurtherCompletions = 32;
-  for (int fetches = 0; fetches < kFetchesMax && fetch_events(0);) ++fetches;
+  for (int fetches = 0; fetches < kFetchesMax && fetch_events();) ++fetches;
   const std::deque<ReactorDescriptor*>& lane = ready_[kPrioritized];
   for (size_t left = lane.size() + kFurtherCompletions; left > 0 && !lane.empty(); --left) {
     run_first_of(kPrioritized);
@@ -70,15 +48,12 @@ bool Reactor::run_first_of(size_t lane) {
   return next->complete_one();
 }
 
-void Reactor::wait(const MonotonicTime* deadline) {
-  if (!cancelled_.empty() || next_lane() != kLaneCount) return;
-  fetch_events(deadline == nullptr ? -1 : milliseconds_until(*deadline));
-}
-
-void Reactor::wake() {
-  const uint64_t one = 1;
-  // Only fails after 2^64 unread wake-ups.
-  (void)!::write(wake_.get(), &one, sizeof one);
+void Reactor::move_to(Poller& poller) {
+  Poller& former = *std::exchange(poller_, &poller);
+  for (const auto& [number, descriptor] : descriptors_) {
+    former.forget(descriptor->fd());
+    MR_ASSERT_MSG(descriptor->watch(EPOLL_CTL_ADD) == 0, "the kernel has no memory for epoll");
+  }
 }
 
 size_t Reactor::next_lane() const {
@@ -109,16 +84,19 @@ bool Reactor::run_one(MonotonicTime& now) {
   return false;
 }
 
-bool Reactor::fetch_events(int timeout_ms) {
-  std::array<epoll_event, kEventsPerCall> events;
-  const int count = ::epoll_wait(epoll_.get(), events.data(), events.size(), timeout_ms);
-  if (count >= 0) fetched_at_ = monotonic_now();
-  for (int i = 0; i < count; ++i) {
-    const epoll_event& event = events[static_cast<size_t>(i)];
-    if (event.data.ptr == nullptr) continue;  // wake()
-    static_cast<ReactorDescriptor*>(event.data.ptr)->on_events(event.events);
+bool Reactor::fetch_events() {
+  const bool has_more = poller_->fetch();
+  take_events();
+  return has_more;
+}
+
+void Reactor::take_events() {
+  std::vector<Poller::Event>& events = poller_->events_of(index_);
+  for (const Poller::Event& event : events) {
+    const auto found = descriptors_.find(event.descriptor);
+    if (found != descriptors_.end()) found->second->on_events(event.flags);
   }
-  return count == static_cast<int>(kEventsPerCall);
+  events.clear();
 }
 
 void Reactor::enqueue(ReactorDescriptor& descriptor) {
@@ -132,21 +110,24 @@ void Reactor::forget(const ReactorDescriptor& descriptor) {
 
 // -- Descriptors.
 
-/// Events are edge-triggered: one comes for each change, and after watch(EPOLL_CTL_MOD) one for the
-/// current state.
+/// Events are edge-triggered: one comes for each change, and after this call one for the current
+/// state.
 int ReactorDescriptor::watch(int operation) {
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLRDHUP | EPOLLET;
-  if (wants_writable_) event.events |= EPOLLOUT;
-  event.data.ptr = this;
-  return ::epoll_ctl(reactor_.epoll_.get(), operation, fd_.get(), &event) == 0 ? 0 : errno;
+  uint32_t flags = EPOLLIN | EPOLLRDHUP | EPOLLET;
+  if (wants_writable_) flags |= EPOLLOUT;
+  return reactor_.poller_->watch(operation, fd_.get(), reactor_.index_, {number_, flags});
 }
 
 int ReactorDescriptor::assign(UniqueFd fd) {
   MR_ASSERT(!fd_);
   fd_ = std::move(fd);
+  number_ = reactor_.next_descriptor_++;
   const int error = watch(EPOLL_CTL_ADD);
-  if (error != 0) fd_ = UniqueFd();
+  if (error == 0) {
+    reactor_.descriptors_.emplace(number_, this);
+  } else {
+    fd_ = UniqueFd();
+  }
   return error;
 }
 
@@ -250,7 +231,8 @@ void ReactorDescriptor::close() {
 UniqueFd ReactorDescriptor::release() {
   MR_ASSERT(!read_ && !wait_readable_ && !wait_writable_);
   // Also before a close: a duplicate of the descriptor would otherwise keep it in the epoll set.
-  (void)::epoll_ctl(reactor_.epoll_.get(), EPOLL_CTL_DEL, fd_.get(), nullptr);
+  reactor_.poller_->forget(fd_.get());
+  reactor_.descriptors_.erase(number_);
   if (enqueued_) reactor_.forget(*this);
   enqueued_ = false;
   return std::move(fd_);

@@ -1,5 +1,8 @@
 #pragma once
-// An epoll event loop and the file descriptors in it. Errors are errno values; 0 means none.
+// The file descriptors of one executor, and their completions. Errors are errno values; 0 means
+// none.
+
+#include <absl/container/flat_hash_map.h>
 
 #include <array>
 #include <cstddef>
@@ -10,6 +13,7 @@
 
 #include "base/task.h"
 #include "env/clock.h"
+#include "env/posix/poller.h"
 #include "env/posix/unique_fd.h"
 
 namespace multiraft::env {
@@ -19,23 +23,21 @@ class ReactorDescriptor;
 /// Ready descriptors wait in three lanes, which get equal time. So a heartbeat does not wait for
 /// thousands of clients, and a small request does not wait for hundreds of uploads.
 ///
-/// All methods except wake() must be called on the same thread.
+/// It belongs to its executor, and only the thread of its poller may poll.
 class Reactor {
  public:
-  Reactor();
+  /// `index` is its number in every poller that it may move to.
+  Reactor(Poller& poller, size_t index) : poller_(&poller), index_(index) {}
   Reactor(const Reactor&) = delete;
   Reactor& operator=(const Reactor&) = delete;
 
   /// Runs one ready completion without waiting. False if there is none. Events of the last few
-  /// microseconds may be left for a later call, or for wait(). It advances `now`.
+  /// microseconds may be left for a later call. It advances `now`.
   bool poll_one(MonotonicTime& now);
   /// Runs a limited number of completions of prioritized descriptors, whatever time they have used.
   void poll_prioritized();
-  /// Waits until a completion is ready. Also returns after wake(), at `deadline` (nullptr: none),
-  /// or without a reason. Deadlines have a precision of a millisecond and are never early.
-  void wait(const MonotonicTime* deadline);
-  /// Any thread: makes the current or the next wait() return.
-  void wake();
+  bool has_completions() const { return !cancelled_.empty() || next_lane() != kLaneCount; }
+  void move_to(Poller& poller);
 
  private:
   friend class ReactorDescriptor;
@@ -45,17 +47,19 @@ class Reactor {
   /// The lane with ready descriptors that has used the least time, or kLaneCount.
   size_t next_lane() const;
   /// Returns true if the kernel may have more.
-  bool fetch_events(int timeout_ms);
+  bool fetch_events();
+  void take_events();
   bool run_first_of(size_t lane);
   void enqueue(ReactorDescriptor& descriptor);
   void forget(const ReactorDescriptor& descriptor);
 
-  UniqueFd epoll_;
-  UniqueFd wake_;
+  Poller* poller_;
+  const size_t index_;
+  absl::flat_hash_map<uint64_t, ReactorDescriptor*> descriptors_;
+  uint64_t next_descriptor_ = 0;
   std::array<std::deque<ReactorDescriptor*>, kLaneCount> ready_;
   /// How much more time each lane has used than the one that was served last.
   std::array<int64_t, kLaneCount> lead_ns_{};
-  MonotonicTime fetched_at_;
   std::vector<Task> cancelled_;  ///< To run with ECANCELED.
 };
 
@@ -102,6 +106,7 @@ class ReactorDescriptor {
 
   Reactor& reactor_;
   UniqueFd fd_;
+  uint64_t number_ = 0;  ///< See Poller::Event.
   ReadHandler read_;
   std::span<char> buffer_;
   WaitHandler wait_readable_;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "env/sim/sim_direct_writer.h"
+#include "env/sim/sim_shared_threads.h"
 #include "env/sim/sim_timers.h"
 
 namespace multiraft::env {
@@ -176,7 +177,16 @@ void SimExecutor::update_readiness() {
 }
 
 bool SimExecutor::in_executor() const {
-  return scheduler_.running_ == this || scheduler_.running_ == nullptr;
+  return scheduler_.running_ == this || scheduler_.running_ == nullptr || is_visited_;
+}
+
+bool SimExecutor::enter_if_neighbour() {
+  return is_visited_ =
+             sharers_ != nullptr && sharers_ == scheduler_.running_->sharers_ && !stands();
+}
+
+void SimExecutor::after_neighbours(Task task) {
+  sharers_ != nullptr&&* sharers_ > 1 ? defer(std::move(task)) : task();
 }
 
 void SimExecutor::run(Task&& task) {
@@ -246,7 +256,7 @@ SimEnvironment::SimEnvironment(SimScheduler& scheduler, std::unique_ptr<SimFileS
 
 SimEnvironment::~SimEnvironment() = default;
 
-std::unique_ptr<Executor> SimEnvironment::start(const std::string& name, bool blocking) {
+std::unique_ptr<SimExecutor> SimEnvironment::start(const std::string& name, bool blocking) {
   return std::make_unique<SimExecutor>(*scheduler_, name, blocking, executors_, &clock_);
 }
 
@@ -256,6 +266,16 @@ std::unique_ptr<Executor> SimEnvironment::start_executor(const std::string& name
 
 std::unique_ptr<Executor> SimEnvironment::start_blocking_executor(const std::string& name) {
   return start(name, true);
+}
+
+std::unique_ptr<SharedThreads> SimEnvironment::start_shared_threads(
+    const std::vector<std::string>& names) {
+  std::vector<std::unique_ptr<SimExecutor>> executors;
+  executors.reserve(names.size());
+  for (const std::string& name : names) executors.push_back(start(name, false));
+  const bool varies = varies_thread_load_ && names.size() > 1;
+  return std::make_unique<SimSharedThreads>(std::move(executors), clock_,
+                                            varies ? std::optional(random_.next()) : std::nullopt);
 }
 
 Result<std::unique_ptr<DirectWriter>> SimEnvironment::make_direct_writer(Executor& owner,

@@ -115,6 +115,7 @@ class SimExecutor final : public Executor {
   void run_and_wait(Task task) override;
   /// Runs all queued tasks, even on a paused executor, but no tasks of other executors.
   void stop() override;
+  void after_neighbours(Task task) override;
 
   const std::string& name() const { return name_; }
   /// Like run_at(), for parts of the simulated world outside of the executor: uses the clock of the
@@ -131,6 +132,10 @@ class SimExecutor final : public Executor {
  private:
   friend class SimScheduler;
   friend class SimEnvironment;
+  friend class SimSharedThreads;
+  void enter() override { is_visited_ = true; }
+  bool enter_if_neighbour() override;
+  void leave() override { is_visited_ = false; }
   void set_frozen(bool frozen);
   /// Enters this executor in the scheduler's list of ready ones, or takes it out.
   void update_readiness();
@@ -147,6 +152,9 @@ class SimExecutor final : public Executor {
   bool paused_ = false;
   bool frozen_ = false;
   bool stopped_ = false;
+  bool is_visited_ = false;
+  /// The number of executors on its thread. Its address identifies that thread. Null: its own.
+  size_t* sharers_ = nullptr;
   std::deque<Task> posted_;
   std::deque<Task> deferred_;
 };
@@ -176,6 +184,8 @@ class SimEnvironment final : public Environment {
   uint64_t random_u64() override { return random_.next(); }
   std::unique_ptr<Executor> start_executor(const std::string& name) override;
   std::unique_ptr<Executor> start_blocking_executor(const std::string& name) override;
+  std::unique_ptr<SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override;
   Result<std::unique_ptr<DirectWriter>> make_direct_writer(Executor& owner,
                                                            const std::string& directory) override;
 
@@ -194,13 +204,16 @@ class SimEnvironment final : public Environment {
   /// While the disk hangs, blocking executors stand still and direct writes do not
   /// finish.
   void hang_disk(bool hangs);
+  /// For threads that are started later. They claim a load that changes at random, so that their
+  /// owner keeps moving executors. Otherwise they claim to be idle.
+  void vary_thread_load(bool varies) { varies_thread_load_ = varies; }
   void set_clock_rate(int64_t permille) { clock_.set_rate(permille); }
   /// Ends the process: every executor stops, and nothing more reaches the disk. The objects of the
   /// process can then be destroyed without running any of its tasks.
   void kill();
 
  private:
-  std::unique_ptr<Executor> start(const std::string& name, bool blocking);
+  std::unique_ptr<SimExecutor> start(const std::string& name, bool blocking);
 
   std::unique_ptr<SimScheduler> own_scheduler_;
   SimScheduler* const scheduler_;
@@ -211,6 +224,7 @@ class SimEnvironment final : public Environment {
   Prng random_;
   const SimExecutor::Registry executors_;
   const std::shared_ptr<bool> disk_hangs_ = std::make_shared<bool>(false);
+  bool varies_thread_load_ = false;
 };
 
 }  // namespace multiraft::env

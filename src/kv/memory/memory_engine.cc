@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "base/span.h"
+#include "base/thread_role.h"
 #include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
@@ -18,7 +19,6 @@
 #include "kv/memory/memory_state.h"
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
-#include "kv/rocks/thread_tag.h"
 #include "kv/row_keys.h"
 #include "kv/snapshot_stream.h"
 #include "kv/txn/step_runner.h"
@@ -478,14 +478,14 @@ void MemoryEngine::will_change(const std::shared_ptr<MemoryState>& state, bool h
     return;
   }
   const MutexLock lock(mutex_);
-  changed_[this_thread()].push_back(state);
+  changed_[thread_role()].push_back(state);
 }
 
 Status MemoryEngine::commit(uint32_t) {
   std::vector<std::shared_ptr<MemoryState>> changed;
   {
     const MutexLock lock(mutex_);
-    const auto it = changed_.find(this_thread());
+    const auto it = changed_.find(thread_role());
     if (it != changed_.end()) changed.swap(it->second);
   }
   for (const auto& state : changed) {

@@ -5,19 +5,19 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/thread_role.h"
 #include "kv/rocks/rocks_engine.h"
-#include "kv/rocks/thread_tag.h"
 
 namespace multiraft::kv {
 
-RocksBatch& RocksEngine::batch_of_thread() {
+RocksBatch& RocksEngine::batch_of_caller() {
   const MutexLock lock(mutex_);
-  auto& batch = batches_[this_thread()];
+  auto& batch = batches_[thread_role()];
   if (batch == nullptr) batch = std::make_unique<RocksBatch>();
   return *batch;
 }
 
-Status RocksEngine::commit(uint32_t) { return write(batch_of_thread(), /*no_slowdown=*/true); }
+Status RocksEngine::commit(uint32_t) { return write(batch_of_caller(), /*no_slowdown=*/true); }
 
 Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
   MR_RETURN_IF_ERROR(batch.failure);
@@ -125,7 +125,7 @@ Status RocksEngine::settle(RocksState& state) {
     const MutexLock lock(state.mutex);
     if (!state.pending) return Status::ok();
   }
-  RocksBatch& batch = batch_of_thread();
+  RocksBatch& batch = batch_of_caller();
   const bool ours = std::any_of(batch.dirty.begin(), batch.dirty.end(),
                                 [&](const auto& dirty) { return dirty.get() == &state; });
   if (!ours) {

@@ -280,8 +280,8 @@ class RocksEngine final : public KvEngine {
   GarbageCollector& garbage() { return *garbage_; }
   Level0Compactor& level0_compactor() { return *level0_compactor_; }
   Level0Room& level0_room() { return level0_room_; }
-  /// The batch of the calling thread.
-  RocksBatch& batch_of_thread();
+  /// The batch of the calling worker, or of another thread.
+  RocksBatch& batch_of_caller();
   /// Writes the group's pending effects, waiting for a write stall to end. kUnavailable if they
   /// belong to another thread, which must call commit() first.
   Status settle(RocksState& state);

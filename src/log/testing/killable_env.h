@@ -130,6 +130,10 @@ class KillableEnvironment final : public env::Environment {
   std::unique_ptr<env::Executor> start_blocking_executor(const std::string& name) override {
     return machine_.start_blocking_executor(name);
   }
+  std::unique_ptr<env::SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override {
+    return machine_.start_shared_threads(names);
+  }
   /// The writer uses the files, and these know whether the process is alive.
   Result<std::unique_ptr<env::DirectWriter>> make_direct_writer(
       env::Executor& owner, const std::string& directory) override {

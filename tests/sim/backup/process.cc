@@ -144,6 +144,10 @@ std::unique_ptr<env::Executor> Process::start_blocking_executor(const std::strin
   return start_executor(name);
 }
 
+std::unique_ptr<env::SharedThreads> Process::start_shared_threads(const std::vector<std::string>&) {
+  MR_UNREACHABLE("only nodes have workers");
+}
+
 Result<std::unique_ptr<env::DirectWriter>> Process::make_direct_writer(
     env::Executor& /*owner*/, const std::string& /*directory*/) {
   return Status(StatusCode::kUnavailable, "the simulated machine has no direct writes");

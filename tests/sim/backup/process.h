@@ -59,6 +59,8 @@ class Process : public env::Environment, private env::Clock {
   uint64_t random_u64() override { return random_.next(); }
   std::unique_ptr<env::Executor> start_executor(const std::string& name) override;
   std::unique_ptr<env::Executor> start_blocking_executor(const std::string& name) override;
+  std::unique_ptr<env::SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override;
   Result<std::unique_ptr<env::DirectWriter>> make_direct_writer(
       env::Executor& owner, const std::string& directory) override;
 

@@ -25,6 +25,10 @@ class FrontDoor::ApiEnvironment final : public env::Environment, private env::Ne
   std::unique_ptr<env::Executor> start_blocking_executor(const std::string& name) override {
     return process_.start_blocking_executor(name);
   }
+  std::unique_ptr<env::SharedThreads> start_shared_threads(
+      const std::vector<std::string>& names) override {
+    return process_.start_shared_threads(names);
+  }
   Result<std::unique_ptr<env::DirectWriter>> make_direct_writer(
       env::Executor& owner, const std::string& directory) override {
     return process_.make_direct_writer(owner, directory);
