@@ -208,7 +208,7 @@ object key_value_command(std::string_view data) {
       out["thaw"] = true;
       break;
     case kv::CommandKind::kStep: {
-      const kv::Step step = *kv::decode_step(command.value);
+      const kv::Step& step = *command.step;
       out["step"] = step_name(step.kind);
       out["begun"] = step.id.begun.value;
       break;

@@ -530,7 +530,7 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescrip
   if (descriptor.kind != RangeDescriptor::Kind::kRange) {
     return ApplyResult{static_cast<uint64_t>(ResultCode::kBadCommand), {}};
   }
-  const Step step = *decode_step(command.value);
+  const Step& step = *command.step;
   if (!owns_step(descriptor, step)) {
     return ApplyResult{static_cast<uint64_t>(ResultCode::kNotInRange), {}};
   }

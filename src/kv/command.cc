@@ -453,6 +453,7 @@ bool grows(std::string_view payload) {
       return payload.size() > 4 && payload[4] != 0;
     case CommandKind::kStep: {
       // Whatever releases locks must be accepted, or a full range would stay locked.
+      if (step_kind(payload) == Step::Kind::kFinish) return false;
       const std::optional<Step> step = decode_step(payload);
       return step && puts_something(step->part);
     }

@@ -12,6 +12,7 @@
 // proposes it appends its own.
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -268,6 +269,8 @@ struct Stamp {
   friend bool operator==(const Stamp&, const Stamp&) = default;
 };
 
+struct Step;
+
 /// A decoded command. Views point into the payload. Unused fields of its kind are empty.
 struct CommandView {
   CommandKind kind = CommandKind::kPut;
@@ -281,6 +284,7 @@ struct CommandView {
   SplitRange split{};                   ///< kSplit.
   MergeStep merge{};                    ///< The steps of a merge.
   Load load{};                          ///< kLoad.
+  std::shared_ptr<const Step> step{};   ///< kStep.
   Term last_term{};                     ///< kStore.
   WallTime time;                        ///< The leader's, if the command takes the time.
   std::optional<Stamp> stamp{};

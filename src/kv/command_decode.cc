@@ -273,20 +273,20 @@ ResultCode decode_plain(std::string_view payload, CommandView& out) {
   return verdict(in.complete() && !out.key.empty(), valid_key(out.key) && valid_value(out.value));
 }
 
-/// Gives only what the engines read in advance. The applier calls decode_step() itself.
 ResultCode view_step(std::string_view payload, CommandView& out) {
   std::optional<Step> step = decode_step(payload);
   if (!step || takes_time(payload) != static_cast<bool>(step->time)) return ResultCode::kBadCommand;
   out.key = {};
   out.value = payload;
   out.options.token = step->token;
-  out.transaction = std::move(step->part);
+  out.transaction = step->part;
   out.time = step->time;
   out.stamp = step->stamp;
+  out.step = std::make_shared<const Step>(std::move(*step));
   return ResultCode::kApplied;
 }
 
-/// Like view_step().
+/// Gives only what the engines read in advance. The applier decodes the rest itself.
 ResultCode view_fence(std::string_view payload, CommandView& out) {
   const std::optional<FenceCommand> command = decode_fence_command(payload);
   if (!command) return ResultCode::kBadCommand;

@@ -39,14 +39,14 @@ enum class Op : uint8_t {
   kPowerLoss,
 };
 
-struct Step {
+struct Action {
   Op op;
   uint8_t group;
   uint8_t key;
   uint8_t value;
 };
 
-std::ostream& operator<<(std::ostream& os, const Step& step) {
+std::ostream& operator<<(std::ostream& os, const Action& step) {
   return os << "{op " << int{static_cast<uint8_t>(step.op)} << " group " << int{step.group}
             << " key " << int{step.key} << " value " << int{step.value} << "}";
 }
@@ -56,10 +56,10 @@ std::ostream& operator<<(std::ostream& os, const Step& step) {
 
 namespace rc {
 template <>
-struct Arbitrary<multiraft::kv::Step> {
-  static Gen<multiraft::kv::Step> arbitrary() {
+struct Arbitrary<multiraft::kv::Action> {
+  static Gen<multiraft::kv::Action> arbitrary() {
+    using multiraft::kv::Action;
     using multiraft::kv::Op;
-    using multiraft::kv::Step;
     const auto op = gen::weightedElement<Op>({{20, Op::kPut},
                                               {8, Op::kDelete},
                                               {12, Op::kPutWithOptions},
@@ -76,9 +76,9 @@ struct Arbitrary<multiraft::kv::Step> {
                                               {1, Op::kReopen},
                                               {1, Op::kDestroy},
                                               {1, Op::kPowerLoss}});
-    return gen::build<Step>(
-        gen::set(&Step::op, op), gen::set(&Step::group, gen::inRange<uint8_t>(0, 2)),
-        gen::set(&Step::key, gen::inRange<uint8_t>(0, 12)), gen::set(&Step::value));
+    return gen::build<Action>(
+        gen::set(&Action::op, op), gen::set(&Action::group, gen::inRange<uint8_t>(0, 2)),
+        gen::set(&Action::key, gen::inRange<uint8_t>(0, 12)), gen::set(&Action::value));
   }
 };
 }  // namespace rc
@@ -240,7 +240,7 @@ class World {
     for (size_t group = 0; group < 2; ++group) models_[group].at_index[0] = {};
   }
 
-  void run(const Step& step) {
+  void run(const Action& step) {
     switch (step.op) {
       case Op::kPut:
         return apply(step.group, encode_put(key_of(step), value_of(step)));
@@ -314,19 +314,19 @@ class World {
   }
 
  private:
-  static std::string key_of(const Step& step) {
+  static std::string key_of(const Action& step) {
     return std::string(1 + step.key % 3, static_cast<char>(0xf8 + step.key));
   }
-  static std::string end_of(const Step& step) {
+  static std::string end_of(const Action& step) {
     return step.value % 4 == 0 ? "" : std::string(1, static_cast<char>(0xf8 + step.value % 16));
   }
-  static std::string value_of(const Step& step) { return std::string(step.value, 'v'); }
-  static std::string_view token_of(const Step& step) {
+  static std::string value_of(const Action& step) { return std::string(step.value, 'v'); }
+  static std::string_view token_of(const Action& step) {
     constexpr std::string_view kTokens[] = {"", "", "one", "two"};
     return kTokens[step.value / 4 % 4];
   }
   /// Revisions sometimes match, because the groups are short.
-  static WriteOptions options_of(const Step& step) {
+  static WriteOptions options_of(const Action& step) {
     WriteOptions options;
     options.condition.kind = static_cast<Condition::Kind>(step.value % 4);
     if (step.value % 4 == 3) options.condition.revision = Revision(step.value / 16);
@@ -334,9 +334,9 @@ class World {
     options.ttl_seconds = step.value / 64;
     return options;
   }
-  SharedBytes transaction_of(const Step& step) const {
+  SharedBytes transaction_of(const Action& step) const {
     const std::string key = key_of(step);
-    Step next = step;
+    Action next = step;
     next.key = static_cast<uint8_t>((step.key + 1) % 12);
     const std::string other = key_of(next);
     const Rows& rows = models_[step.group].state.rows();
@@ -354,7 +354,7 @@ class World {
     transaction.otherwise = {{Operation::Kind::kGet, key}, {Operation::Kind::kPut, key, "else"}};
     return encode_transaction(transaction);
   }
-  void expire(const Step& step) {
+  void expire(const Action& step) {
     commit();
     const auto due =
         machine(EngineKind::kRocks, step.group).reader()->expired(WallTime(now_ms_), 100);
@@ -559,9 +559,9 @@ class World {
   uint64_t now_ms_ = 1'000;
 };
 
-RC_GTEST_PROP(KvModel, BothEngines_AnyHistory_AgreeWithTheModel, (std::vector<Step> steps)) {
+RC_GTEST_PROP(KvModel, BothEngines_AnyHistory_AgreeWithTheModel, (std::vector<Action> steps)) {
   World world;
-  for (const Step& step : steps) world.run(step);
+  for (const Action& step : steps) world.run(step);
   world.commit();
   world.check();
 }

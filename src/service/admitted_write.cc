@@ -23,7 +23,9 @@ admission::WriteWindows::Write measure_command(GroupId group, std::string_view c
             .bytes = command.size(),
             .is_control = true};
   }
-  if (!kv::step_kind(command)) {
+  const std::optional<kv::Step::Kind> kind = kv::step_kind(command);
+  if (kind == kv::Step::Kind::kFinish || kind == kv::Step::Kind::kForget) return {group};
+  if (!kind) {
     const std::optional<size_t> rows = kv::count_named_keys(command);
     if (!rows) return {.group = group, .cost = command.size(), .bytes = command.size(), .spans = 1};
     return {group, command.size() + *rows * admission::kRowCost, command.size(),

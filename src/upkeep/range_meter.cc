@@ -41,7 +41,7 @@ void RangeMeter::count_writes(GroupId range, std::span<const kv::Change> changes
 }
 
 void RangeMeter::see_command(GroupId range, std::string_view payload) {
-  if (!is_range_group(range) || !is_sampling(range)) return;
+  if (!is_range_group(range) || kv::step_kind(payload) || !is_sampling(range)) return;
   kv::CommandView command;
   if (kv::decode_command(payload, command) != kv::ResultCode::kApplied) return;
   if (command.kind == kv::CommandKind::kTransaction) see_transaction(range, command.transaction);

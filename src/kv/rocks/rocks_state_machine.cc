@@ -140,7 +140,7 @@ bool RocksStateMachine::find_neighbour(const Command& command) {
 
 Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last_index,
                                 Term last_term, std::span<ApplyResult> results) {
-  RocksBatch& batch = engine_.batch_of_thread();
+  RocksBatch& batch = engine_.batch_of_caller();
   MR_RETURN_IF_ERROR(batch.failure);
   LogIndex before;
   bool pending = false;
@@ -260,7 +260,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
   const bool divides = fits(split, descriptor_);
   result = {static_cast<uint64_t>(divides ? ResultCode::kApplied : ResultCode::kStaleRange), {}};
   if (divides) {
-    RocksBatch& batch = engine_.batch_of_thread();
+    RocksBatch& batch = engine_.batch_of_caller();
     MR_RETURN_IF_ERROR(batch.failure);
     idempotency_.follow(layout_.tablet, child.position.index);
     idempotency_.begin_apply(
@@ -402,7 +402,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     }
     wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {
-      const std::string_view step = commands[covered - 1].data;
+      const Step& step = *view.step;
       wanted.answers.add_effects(effect_bytes(*state_->locks, step));
       for (const std::string& key : finished_keys(*state_->locks, descriptor_.pins, step)) {
         if (!sizes.contains(key)) (void)want(key, wanted);

@@ -47,27 +47,22 @@ void divide_span_locks(std::string_view key, RowStore& rows) {
   }
 }
 
-size_t effect_bytes(const TxnTable& table, std::string_view command) {
-  const std::optional<Step> step = decode_step(command);
-  if (!step) return 0;
-  const Transaction& part = step->part;
+size_t effect_bytes(const TxnTable& table, const Step& step) {
+  const Transaction& part = step.part;
   // The row of each lock repeats the home key.
   size_t bytes =
-      (part.compares.size() + part.then.size() + part.otherwise.size()) * step->id.home.size();
-  for (const TxnPart& finished : step->decision.parts) {
-    bytes += table.stored_bytes(step->id, finished.start, finished.end);
+      (part.compares.size() + part.then.size() + part.otherwise.size()) * step.id.home.size();
+  for (const TxnPart& finished : step.decision.parts) {
+    bytes += table.stored_bytes(step.id, finished.start, finished.end);
   }
   return bytes;
 }
 
-std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins,
-                                       std::string_view command) {
+std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins, const Step& step) {
   std::vector<std::string> keys;
   if (pins.empty() && !table.has_had_adds()) return keys;
-  const std::optional<Step> step = decode_step(command);
-  if (!step) return keys;
-  for (const TxnPart& part : step->decision.parts) {
-    for (auto& [key, lock] : table.locks_of(step->id, part.start, part.end)) {
+  for (const TxnPart& part : step.decision.parts) {
+    for (auto& [key, lock] : table.locks_of(step.id, part.start, part.end)) {
       if (lock.mode == LockMode::kAdd || (lock.changes && pins.contains(key))) {
         keys.push_back(std::move(key));
       }

@@ -16,10 +16,9 @@ bool owns_step(const RangeDescriptor& descriptor, const Step& step);
 void divide_span_locks(std::string_view key, RowStore& rows);
 
 /// An upper limit for what the step writes beyond the size of its command, given these locks.
-size_t effect_bytes(const TxnTable& table, std::string_view step);
+size_t effect_bytes(const TxnTable& table, const Step& step);
 /// The locked keys whose rows the step may read: counters, and changed keys that are pinned.
-std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins,
-                                       std::string_view step);
+std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins, const Step& step);
 
 /// Executes one step that the range owns, as the entry of this revision. The Applier handles the
 /// idempotency key.
