@@ -214,7 +214,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     if (action == PartAction::kRead && part.answer) {
       const kv::PartRows& rows = part.answer->part;
       request.earlier = {part.source.range.id, rows.version, rows.revision,
-                         service::marks_of(part.selectors, rows)};
+                         service::marks_of(part.selectors, rows), part.bytes};
     } else if (action == PartAction::kReserve) {
       request.reservation = *order_.reservation;
       const int64_t waited_ms = (ranges_.clock.now() - began_) / env::kMillisecond;

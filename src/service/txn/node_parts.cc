@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/coverage.h"
 #include "service/authorization.h"
 #include "service/loss_gate.h"
 #include "service/node_reading.h"
@@ -133,7 +134,6 @@ void NodeService::read_part(const Caller& caller, GroupId range,
       return fetch_part(payer, range, *request, feed.get(), reader, tier);
     };
   };
-  Selectors keys(request, &request->selectors);
   if (request->action == Action::kShorten) {
     return permit_at_leader(account, range,
                             [this, range, reservation = request->reservation,
@@ -160,16 +160,29 @@ void NodeService::read_part(const Caller& caller, GroupId range,
       };
       reading(account, range, {}, Effort::kSomeKeys, std::move(fetch), std::move(reserved))(permit);
     };
-    return take_turn(account, range, std::move(keys), request->reservation, std::move(read));
+    return take_turn(account, range, {request, &request->selectors}, request->reservation,
+                     std::move(read));
   }
   const bool guesses = request->action == Action::kGuess;
   const ReadOptions options = guesses ? Consistency::kLocal : Consistency::kLinearizable;
-  auto read = [this, account, range, guesses, confirms = !!request->earlier.range, fetch_with,
-               keys = std::move(keys),
+  auto read = [this, account, range, guesses, fetch_with, request,
                done = std::move(done)](const host::ReadPermit& permit) mutable {
-    auto fetch = fetch_with(confirms && permit.status
-                                ? context_.watch_feed->open(range, revision_of(range, permit))
-                                : nullptr);
+    const PartRequest::Earlier& earlier = request->earlier;
+    std::shared_ptr<GroupFeed> feed;
+    if (earlier.range && permit.status) {
+      const Position position = position_of(range, permit);
+      const kv::Revision revision(position.index.value);
+      if (needs_history(*request)) feed = context_.watch_feed->open(range, revision);
+      // Every write and every lock is an entry, so this range still has what was read.
+      if (earlier.range == range && earlier.revision == revision && !request->selectors.empty()) {
+        MR_COVERAGE("service: a read is confirmed by the revision of its range");
+        context_.on_range_read(range, request->selectors.front().start, earlier.bytes);
+        PartAnswer unchanged{{kv::PartRows::State::kUnchanged, earlier.version, revision}};
+        return reply_on(executor_, std::move(done), {std::move(unchanged), position});
+      }
+    }
+    auto fetch = fetch_with(std::move(feed));
+    Selectors keys(request, &request->selectors);
     PartDone answered = [this, account, range, guesses, fetch, keys = std::move(keys),
                          done = std::move(done)](Reply<PartAnswer> reply) mutable {
       if (guesses || !is_part_locked(reply)) return done(std::move(reply));

@@ -20,6 +20,11 @@ std::vector<uint64_t> marks_of(const std::vector<kv::Selector>& selectors,
   return marks;
 }
 
+bool needs_history(const PartRequest& request) {
+  return request.earlier.range && (std::ranges::contains(request.earlier.marks, 0U) ||
+                                   std::ranges::any_of(request.selectors, &kv::Selector::is_span));
+}
+
 void confirm(const PartRequest& request, GroupId range, const ChangeHistory* history,
              kv::PartRows& part) {
   const PartRequest::Earlier& earlier = request.earlier;

@@ -30,6 +30,7 @@ struct PartRequest {
     uint64_t version = 0;
     kv::Revision revision{};
     std::vector<uint64_t> marks{};  ///< See marks_of().
+    size_t bytes = 0;  ///< Of its rows, to measure the load of the range. It is not sent.
   };
 
   Action action = Action::kRead;
@@ -66,6 +67,8 @@ struct PartAnswer {
 /// For each selector, the revision of its key, or the number of keys in its span.
 std::vector<uint64_t> marks_of(const std::vector<kv::Selector>& selectors,
                                const kv::PartRows& part);
+/// True if the earlier read has a span or a missing key, whose changes only the history shows.
+bool needs_history(const PartRequest& request);
 /// Turns `part` into kUnchanged if its keys have had the rows of the earlier read all the time.
 /// `history` is that of the range, or null.
 void confirm(const PartRequest& request, GroupId range, const ChangeHistory* history,
