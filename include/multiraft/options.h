@@ -99,10 +99,11 @@ struct Options {
 
   // -- Resources.
 
-  /// Number of worker threads. Each has its own log and serves a share of the groups; a single
-  /// group never uses more than one thread. Can never change for a given `state_dir`.
+  /// Number of workers, each of which serves a share of the groups; a single group never uses more
+  /// than one thread. With `keyspace`, they share threads while the load is small. Otherwise each
+  /// keeps its own. A `state_dir` from release 0.5.0 keeps its number until the upgrade is final.
   uint32_t workers = 1;
-  /// Size of the log's files, at least 13 MiB. Each worker allocates a few of them at the start.
+  /// Size of the log's files, at least 13 MiB. The node allocates a few of them at the start.
   /// Choose a lower value for small disks.
   uint64_t log_segment_bytes = 64ULL << 20;
   /// Keeps the logs, and all else that `state_dir` would hold, in the memory of the process. For

@@ -84,6 +84,7 @@ enum class Feature : uint32_t {
   kKeptResults = 7,          ///< Moves of ranges do not displace the result of a node's removal.
   kContestedKeys = 7,        ///< A transaction can name its home, and share a turn at it.
   kSharedFeeds = 7,          ///< Applications create feeds, and workers share one by parts.
+  kSharedLog = 7,            ///< The workers of a node share one log.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -16,7 +16,9 @@ mr_module(host
           worker/worker_count.cc worker/worker_elections.cc worker/worker_messages.cc
           worker/worker_replicas.cc worker/worker_requests.cc worker/worker_snapshots.cc
           worker/worker_takeovers.cc worker/snapshot_meter.cc request_gate.cc replica/replica_log.cc
-          replica/replica_patience.cc replica/replica_weakness.cc
+          replica/replica_patience.cc replica/replica_weakness.cc worker/links.cc
+          worker/log_merge.cc worker/node_logs.cc worker/spreader.cc worker/spreading.cc
+          worker/worker_log.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
   PRIVATE_DEPS mr_admission mr_wire mr_nodes)
 
@@ -41,12 +43,13 @@ mr_test(host_test REBINDS_PORTS
           worker/campaign_queue_test.cc worker/engine_stall_test.cc worker/flush_pacer_test.cc
           worker/nursery_test.cc worker/slow_engine_test.cc worker/state_remover_test.cc
           worker/worker_count_test.cc replica/write_pace_test.cc
-          replica/replica_backlog_test.cc replica/lag_gauge_test.cc
+          replica/replica_backlog_test.cc replica/lag_gauge_test.cc worker/spreading_test.cc
+          worker/log_merge_test.cc
   DEPS mr_host_testing)
 
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
   SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
           sweep_test.cc busy_worker_test.cc patience_test.cc backlog_test.cc
-          weak_replica_test.cc tenants_test.cc distance_test.cc
+          weak_replica_test.cc tenants_test.cc distance_test.cc shared_threads_test.cc
   DEPS mr_host_testing)

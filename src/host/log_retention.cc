@@ -75,9 +75,9 @@ std::vector<GroupId> backlogs_to_drop(const LogRetentionLimits& limits, const Lo
       room.segment_bytes;
   LogRetentionLimits fitting = limits;
   fitting.entries = std::min(limits.entries, room.cache_bytes / kCacheBytesPerBacklogEntry);
-  fitting.bytes =
-      std::min({limits.bytes, disk_budget(DiskUse::kBacklogs, room.disk_bytes, room.pressure),
-                share_bytes / kFileBytesPerEntryByte, files_bytes / 2});
+  fitting.bytes = std::min(
+      {limits.bytes, disk_budget(DiskUse::kBacklogs, room.disk_bytes, room.pressure) / room.workers,
+       share_bytes / kFileBytesPerEntryByte / room.workers, files_bytes / 2});
   return groups_to_cut(fitting, std::move(backlogs));
 }
 

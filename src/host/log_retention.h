@@ -35,14 +35,15 @@ struct LogTail {
 /// limit is exceeded. Pure function.
 std::vector<GroupId> groups_to_cut(const LogRetentionLimits& limits, std::vector<LogTail> tails);
 
-/// What the machine offers to the log of one worker, and what that log uses.
+/// What the machine offers to one log, and what that log uses.
 struct LogRoom {
-  uint64_t disk_bytes = 0;  ///< The size of the disk, divided by the number of workers.
+  uint64_t disk_bytes = 0;  ///< The size of the disk, divided by the number of logs.
   DiskPressure pressure = DiskPressure::kNone;
-  uint64_t cache_bytes = 0;  ///< The memory for cached entries and for the index.
+  uint64_t cache_bytes = 0;  ///< Each worker's memory for cached entries and for the index.
   uint64_t segment_bytes = 0;
   uint64_t usual_segments = 0;  ///< What the log may have while all members keep up.
   uint64_t segments = 0;
+  uint32_t workers = 1;  ///< Each of them gets an equal part for its backlogs.
 };
 
 /// Besides those that it keeps, a log has the segment that it writes and the next one.

@@ -11,8 +11,11 @@
 #include <functional>
 
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "host/default_tenant.h"
 #include "host/request_gate.h"
+#include "host/worker/log_merge.h"
+#include "host/worker/spreader.h"
 #include "host/worker/worker.h"
 #include "nodes/node_table.h"
 #include "raft/entry_checksum.h"
@@ -29,12 +32,13 @@ class NodeHostImpl final : public NodeHost {
       : node_(std::move(options), env, listener) {}
   ~NodeHostImpl() override { stop(); }
 
-  Status open();
+  /// `merged`: see merge_logs(). It is empty unless this start has merged them.
+  Status open(const std::vector<uint64_t>& merged);
 
   // -- NodeHost
   uint32_t workers() const override { return static_cast<uint32_t>(node_.workers.size()); }
   uint32_t worker_of(GroupId group) const override { return node_.worker_of(group); }
-  env::Executor& executor(uint32_t worker) override { return *executors_[worker]; }
+  env::Executor& executor(uint32_t worker) override { return threads_->executor(worker); }
   transport::Transport& transport() override { return *node_.transport; }
   env::BlockingPool& pool() override { return *node_.pool; }
   std::vector<std::pair<GroupId, ReplicaId>> recovered() const override { return recovered_; }
@@ -185,7 +189,7 @@ class NodeHostImpl final : public NodeHost {
   template <class Sum, class Visit, class Done>
   void gather(Sum sum, Visit visit, Done done, size_t index = 0) {
     if (index == node_.workers.size()) return done(std::move(sum));
-    executors_[index]->post(
+    threads_->executor(index).post(
         [this, sum = std::move(sum), visit, done = std::move(done), index]() mutable {
           visit(*node_.workers[index], sum);
           gather(std::move(sum), visit, std::move(done), index + 1);
@@ -208,13 +212,14 @@ class NodeHostImpl final : public NodeHost {
   void make_disk_guard();
   void make_snapshot_store();
   void find_leftovers();
-  Status start_transport();
+  Status start_transport(const std::vector<uint64_t>& recovered);
   void check_drained(env::MonotonicTime deadline, std::shared_ptr<Task> done);
 
-  std::vector<std::unique_ptr<env::Executor>> executors_;
+  std::unique_ptr<env::SharedThreads> threads_;
   std::unique_ptr<env::Executor> snapshot_executor_;
   std::unique_ptr<RequestGate> gate_;
   SharedParts node_;
+  std::optional<Spreader> spreader_;
   std::vector<std::pair<GroupId, ReplicaId>> recovered_;
   std::atomic<bool> draining_{false};
   bool stopped_ = false;
@@ -222,26 +227,31 @@ class NodeHostImpl final : public NodeHost {
 
 // -- Start and stop.
 
-Status NodeHostImpl::open() {
-  for (uint32_t i = 0; i < node_.options.workers; ++i) {
-    executors_.push_back(node_.env.start_executor("worker-" + std::to_string(i)));
-  }
-  gate_ = std::make_unique<RequestGate>(node_.env.clock(), *executors_[0],
+Status NodeHostImpl::open(const std::vector<uint64_t>& merged) {
+  std::vector<std::string> names(node_.options.workers);
+  for (size_t i = 0; i < names.size(); ++i) names[i] = "worker-" + std::to_string(i);
+  if (node_.options.shares_log()) names.emplace_back("worker-log");
+  threads_ = node_.env.start_shared_threads(names);
+  gate_ = std::make_unique<RequestGate>(node_.env.clock(), executor(0),
                                         node_.options.request_timeout_ns);
   node_.pool = std::make_unique<env::BlockingPool>(node_.env, "pool", kPoolThreads);
   node_.remover = std::make_unique<StateRemover>(*node_.pool);
   make_snapshot_store();
   MR_RETURN_IF_ERROR(node_.snapshots->open());
   for (uint32_t i = 0; i < node_.options.workers; ++i) {
-    node_.workers.push_back(std::make_unique<Worker>(i, *executors_[i], node_));
+    node_.workers.push_back(std::make_unique<Worker>(i, executor(i), node_));
   }
   make_disk_guard();  // The workers use it from the start.
+  MR_RETURN_IF_ERROR(node_.logs.open(*threads_));
   MR_RETURN_IF_ERROR(open_workers());
   MR_RETURN_IF_ERROR(retire_at_start());
   MR_RETURN_IF_ERROR(node_.snapshots->retain(
-      recovered_, [this](GroupId group) { return !node_.owner_of(group).recovered_any(); }));
+      recovered_, [this](GroupId group) { return !node_.logs.had_groups(worker_of(group)); }));
   node_.disk->start();
-  MR_RETURN_IF_ERROR(start_transport());
+  MR_RETURN_IF_ERROR(start_transport(merged.empty() ? node_.logs.recovered_sequences() : merged));
+  if (node_.options.shares_log() && node_.options.moves_workers) {
+    spreader_.emplace(node_.env, *threads_, node_.options.workers, node_.threads_in_use);
+  }
   find_leftovers();
   return Status::ok();
 }
@@ -277,7 +287,7 @@ void NodeHostImpl::make_disk_guard() {
                                            node_.options.identity.node, std::move(hooks));
 }
 
-/// In parallel, since each worker reads its own log.
+/// In parallel, since each worker still has a thread of its own.
 Status NodeHostImpl::open_workers() {
   std::vector<Status> opened(node_.workers.size());
   for (size_t i = 0; i < node_.workers.size(); ++i) {
@@ -325,15 +335,15 @@ void NodeHostImpl::make_snapshot_store() {
                                       *snapshot_executor_, std::move(hooks));
 }
 
-Status NodeHostImpl::start_transport() {
+Status NodeHostImpl::start_transport(const std::vector<uint64_t>& recovered) {
   transport::TransportOptions options;
   options.identity = node_.options.identity;
   options.listen = node_.options.listen;
   for (auto& worker : node_.workers) {
     options.workers.push_back(&worker->executor());
     options.receivers.push_back(worker.get());
-    options.recovered.push_back(worker->durable_sequence());  // The worker does not run yet.
   }
+  options.recovered = recovered;
   options.boots = node_.options.boots;
   options.raft_address = node_.options.raft_address;
   options.on_boots_changed = std::bind_front(&HostListener::on_boots_changed, &node_.listener);
@@ -358,17 +368,20 @@ Status NodeHostImpl::start_transport() {
 void NodeHostImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
+  spreader_.reset();
   if (gate_) gate_->stop();
   if (node_.disk) node_.disk->stop();
   for (auto& worker : node_.workers) {
     worker->executor().run_and_wait([&] { worker->close(); });
   }
+  node_.logs.close();
   if (node_.transport) node_.transport->stop();
   if (node_.pool) node_.pool->stop();
   if (snapshot_executor_) snapshot_executor_->stop();
-  for (auto& executor : executors_) executor->stop();
+  if (threads_) threads_->stop();
   node_.transport.reset();
   node_.workers.clear();
+  node_.logs.clear();
   node_.snapshots.reset();
 }
 
@@ -459,6 +472,7 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
     sum.add(worker.stats());
     if (&worker != node_.workers.back().get()) return;
     if (node_.transport) sum.transport = node_.transport->stats();
+    sum.worker_threads = node_.threads_in_use.load(std::memory_order_relaxed);
     sum.disk_free_bytes = node_.disk->free_bytes();
     sum.disk_free_files = node_.disk->free_files();
     sum.disk_state = node_.disk->state();
@@ -525,16 +539,31 @@ SharedParts::SharedParts(HostOptions given, env::Environment& environment, HostL
       env(environment),
       listener(owner),
       pulses(options.workers, options.identity.incarnation),
+      logs(options, env, listener),
+      threads_in_use(options.workers),
       nursery(options.was_destroyed) {}
 
 Result<std::unique_ptr<NodeHost>> NodeHost::start(HostOptions options, env::Environment& env,
                                                   HostListener& listener) {
-  // Before any part is sized by it.
-  auto workers = fixed_worker_count(env.file_system(), options.state_dir, options.workers);
-  if (!workers) return workers.status();
-  options.workers = *workers;
+  Result<uint32_t> logs = log_count(env.file_system(), options.state_dir);
+  std::vector<uint64_t> merged;
+  // Until the upgrade is final, the earlier release must be able to continue with these logs.
+  if (logs && *logs > 1 && has_feature(options.identity.cluster_version, Feature::kSharedLog)) {
+    if (auto done = merge_logs(env, options.state_dir, *logs, options.log_segment_bytes)) {
+      merged = std::move(*done);
+    } else {
+      listener.log(raft::LogLevel::kWarn,
+                   "the logs of the workers could not be merged, so -workers has no effect until "
+                   "a later start merges them: " +
+                       done.status().message());
+    }
+    logs = log_count(env.file_system(), options.state_dir);
+  }
+  if (!logs) return logs.status();
+  options.logs = *logs;
+  options.workers = *logs > 1 ? *logs : std::clamp<uint32_t>(options.workers, 1, kWorkersMax);
   auto host = std::make_unique<NodeHostImpl>(std::move(options), env, listener);
-  MR_RETURN_IF_ERROR(host->open());
+  MR_RETURN_IF_ERROR(host->open(merged));
   return std::unique_ptr<NodeHost>(std::move(host));
 }
 

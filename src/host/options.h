@@ -41,7 +41,12 @@ struct HostOptions {
   env::Address listen;
   /// Limit for connections that other nodes open to this one.
   size_t connections_max = transport::TransportOptions().connections_max;
+  /// While the state directory has several logs, their number replaces this one.
   uint32_t workers = 1;
+  uint32_t logs = 1;  ///< NodeHost::start() sets it from the state directory.
+  /// Whether workers may change their threads, in order to share one while the load is small. If
+  /// so, engines and state machines must not depend on thread-local state.
+  bool moves_workers = true;
   /// Memory of the whole node for each of three uses: writes that wait for a window, writes in
   /// progress, and messages that wait to be sent. See worker_share().
   uint64_t buffer_bytes = UINT64_MAX;
@@ -60,8 +65,8 @@ struct HostOptions {
   bool hibernate = true;  ///< Idle groups exchange no heartbeats (raft::Config::liveness).
   log::WriterKind log_writer = log::WriterKind::kAuto;
   uint64_t log_segment_bytes = limits::kLogSegmentBytes;
-  uint32_t log_segments_kept = 3;
-  uint32_t log_spares_max = 2;
+  uint32_t log_segments_kept = 3;    ///< For each worker that uses the log.
+  uint32_t log_spares_max = 2;       ///< Likewise.
   LogCutLimits compaction;           ///< Limits for each group.
   LogRetentionLimits log_retention;  ///< Limits for each worker.
   /// While a member receives a snapshot and catches up afterwards, the log is kept for it; but not
@@ -113,6 +118,9 @@ struct HostOptions {
   /// A follower that needs longer to apply an entry leaves reads to its leader. A busy follower
   /// needs up to two heartbeats, because it applies in sweeps.
   int64_t lag_ns_max() const { return std::max(election_ns / 2, 4 * heartbeat_ns); }
+  uint32_t log_of(uint32_t worker) const { return worker % logs; }
+  uint32_t workers_per_log() const { return workers / logs; }
+  bool shares_log() const { return workers > logs; }
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);
   }

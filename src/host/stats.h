@@ -18,6 +18,7 @@ struct HostStats {
   uint64_t groups_without_leader = 0;
   uint64_t groups_unfilled = 0;  ///< Wait for their first snapshot.
   uint64_t groups_hibernating = 0;
+  uint64_t worker_threads = 0;  ///< Those that are in use now.
   uint64_t turns = 0;
   uint64_t groups_visited = 0;  ///< By turns; divided by turns: batching.
   uint64_t entries_applied = 0;

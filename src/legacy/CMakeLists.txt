@@ -1,6 +1,6 @@
 mr_module(legacy COLD
   PUBLIC migration.h
-  SOURCES migration.cc new_log.cc old_log.cc old_node_files.cc old_registry.cc old_states.cc
+  SOURCES migration.cc old_log.cc old_node_files.cc old_registry.cc old_states.cc
           old_tables.cc preparation.cc
   DEPS mr_env mr_base
   PRIVATE_DEPS mr_host mr_kv mr_log mr_raft mr_registry mr_state_dir multiraft::rocksdb)

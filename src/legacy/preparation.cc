@@ -7,11 +7,12 @@
 
 #include "base/range_groups.h"
 #include "host/snapshot/snapshot_file.h"
-#include "legacy/new_log.h"
 #include "legacy/old_log.h"
 #include "legacy/old_registry.h"
 #include "legacy/old_states.h"
 #include "legacy/old_tables.h"
+#include "log/log_filler.h"
+#include "raft/entry_checksum.h"
 
 namespace multiraft::legacy {
 namespace {
@@ -31,16 +32,18 @@ Status check_group_number(GroupId group) {
 
 /// Gives the new log the group with all its entries. `registry` translates the commands of group 0,
 /// and is null for other groups.
-Status copy_group(GroupId id, OldLog& from, NewLog& to, OldRegistry* registry) {
+Status copy_group(GroupId id, OldLog& from, log::LogFiller& to, OldRegistry* registry) {
   const OldGroup& group = from.groups().at(id);
-  MR_RETURN_IF_ERROR(to.create(id, group));
+  MR_RETURN_IF_ERROR(to.create(id, group.replica, *group.log_start, group.hard_state,
+                               group.announced ? &*group.announced : nullptr));
   for (LogIndex index(group.first); index <= group.last_index(); index = index + 1) {
     Result<raft::Entry> entry = from.entry(id, index);
     if (!entry) return entry.status();
     if (registry != nullptr && entry->type == raft::EntryType::kNormal) {
       entry->data = SharedBytes::copy_of(registry->translate(entry->data.view(), index));
     }
-    MR_RETURN_IF_ERROR(to.append(id, std::move(*entry)));
+    raft::seal(raft::group_checksum_seed(id), *entry);
+    MR_RETURN_IF_ERROR(to.append(id, *entry));
   }
   return Status::ok();
 }
@@ -61,8 +64,8 @@ class Preparation {
  private:
   Status read_tables();
   Status convert_log(const std::string& directory, env::Executor& owner);
-  Status convert_registry(OldLog& from, NewLog& to);
-  Status convert_group(GroupId id, OldLog& from, NewLog& to);
+  Status convert_registry(OldLog& from, log::LogFiller& to);
+  Status convert_group(GroupId id, OldLog& from, log::LogFiller& to);
   Result<std::optional<OldStateFile>> open_state(GroupId id);
   Result<std::unique_ptr<host::SnapshotFileWriter>> create_state(GroupId id, const OldGroup& group,
                                                                  const raft::Snapshot& position);
@@ -124,7 +127,7 @@ Status Preparation::read_tables() {
 Status Preparation::convert_log(const std::string& directory, env::Executor& owner) {
   Result<OldLog> from = OldLog::read(fs_, directory);
   if (!from) return from.status();
-  NewLog to(env_, owner, directory + std::string(kNewLogSuffix), options_.segment_bytes);
+  log::LogFiller to(env_, owner, directory + std::string(kNewLogSuffix), options_.segment_bytes);
   MR_RETURN_IF_ERROR(to.open());
   for (const auto& [id, group] : from->groups()) {
     MR_RETURN_IF_ERROR(id ? convert_group(id, *from, to) : convert_registry(*from, to));
@@ -133,7 +136,7 @@ Status Preparation::convert_log(const std::string& directory, env::Executor& own
 }
 
 /// Each entry is translated from the state before it. So the log must begin at the saved state.
-Status Preparation::convert_registry(OldLog& from, NewLog& to) {
+Status Preparation::convert_registry(OldLog& from, log::LogFiller& to) {
   const GroupId id;
   OldGroup& group = from.groups().at(id);
   auto saved = open_state(id);
@@ -165,7 +168,7 @@ Status Preparation::convert_registry(OldLog& from, NewLog& to) {
 }
 
 /// Commands for keys and changes of members have kept their bytes and their meaning.
-Status Preparation::convert_group(GroupId id, OldLog& from, NewLog& to) {
+Status Preparation::convert_group(GroupId id, OldLog& from, log::LogFiller& to) {
   MR_RETURN_IF_ERROR(check_group_number(id));
   const OldGroup& group = from.groups().at(id);
   if (!options_.memory_engine && !has_tables_) {

@@ -66,6 +66,7 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.log_retention.segments = env::open_files_max() / 32 / std::max(options.workers, 1U);
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   if (options.keyspace) return host;
+  host.moves_workers = false;  // The program's engine may find a worker's batch by its thread.
   StateMachineEngine& engine = engine_of(options);
   host.engine = [&engine](GroupId) -> StateMachineEngine& { return engine; };
   host.engines = {&engine};

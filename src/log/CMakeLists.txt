@@ -1,10 +1,10 @@
 mr_module(log
   PUBLIC batch.h end_marker.h entry_read.h footer.h format.h group_state.h index_runs.h log.h recovery.h
-         segment_maker.h segment_scanner.h segment_table.h tail.h verify.h writer.h
+         segment_maker.h segment_scanner.h segment_table.h tail.h verify.h writer.h log_filler.h
   SOURCES batch.cc end_marker.cc entry_read.cc footer.cc format.cc group_footer.cc group_read.cc group_state.cc
           log_impl.cc log_open.cc log_stage.cc old_entries.cc record_writer.cc
           recovery.cc recovery_compare.cc recovery_footer.cc segment_collector.cc segment_maker.cc segment_scanner.cc segment_supply.cc
-          verify.cc write_pipeline.cc writer.cc
+          verify.cc write_pipeline.cc writer.cc log_filler.cc
   DEPS mr_env mr_raft mr_base)
 
 # A log on a simulated machine, and a model of what it has to hold.

@@ -37,6 +37,7 @@ Result<std::vector<raft::Entry>> GroupState::collect_entries(LogIndex low, LogIn
   const uint64_t until = end_within(low.value, high.value, bytes_max);
   std::vector<raft::Entry> entries;
   entries.reserve(until - low.value);
+  const auto visit = visit_owner();
   uint64_t next = low.value;
   while (next < until && next < cache_begin()) {
     const LogIndex old_end(std::min(until, cache_begin()));

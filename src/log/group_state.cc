@@ -25,6 +25,11 @@ GroupState::~GroupState() {
   context_.segments.move_pin(states_in_.announced, 0);
 }
 
+std::optional<env::Visit> GroupState::visit_owner() const {
+  if (context_.owner == nullptr) return std::nullopt;
+  return std::optional<env::Visit>(std::in_place, *context_.owner);
+}
+
 std::vector<LogIndex> GroupState::conf_change_indexes(LogIndex low, LogIndex high) const {
   std::vector<LogIndex> indexes;
   auto at = std::lower_bound(conf_changes_.begin(), conf_changes_.end(), low.value);
@@ -241,6 +246,7 @@ std::optional<std::pair<LogIndex, LogIndex>> GroupState::entries_in(uint64_t seg
 }
 
 LogIndex GroupState::last_index_in_oldest(uint64_t segments) const {
+  const auto visit = visit_owner();
   const SegmentTable& table = context_.segments;
   const auto& runs = segments_.runs();
   // Copies put old entries into new segments, so the runs are not sorted by segment.

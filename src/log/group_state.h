@@ -3,7 +3,8 @@
 // themselves.
 //
 // The index takes 8 bytes per entry; terms and segments are stored as runs. The cached entries are
-// always the newest ones. Used on the owner's thread only.
+// always the newest ones. Used on the owner's thread, but see log.h for the methods of GroupLog. Of
+// what these read, the log changes on its own only the positions of entries and the cache.
 
 #include <absl/container/flat_hash_map.h>
 
@@ -55,6 +56,7 @@ class OldEntries;
 
 /// Shared by all groups of one log.
 struct GroupContext {
+  env::Executor* owner = nullptr;  ///< Null for tools that only read.
   SegmentTable segments;
   uint64_t cache_bytes = 0;
   /// Recovery keeps the newest entries that it reads while `cache_bytes` is below this.
@@ -193,6 +195,7 @@ class GroupState final : public GroupLog {
 
     uint64_t memory_bytes() const { return data.memory_bytes() + sizeof *this; }
   };
+  std::optional<env::Visit> visit_owner() const;
   uint64_t end() const { return first_ + refs_.size(); }
   uint64_t cache_begin() const { return end() - cache_.size(); }
   const Ref& ref(uint64_t index) const { return refs_[index - first_]; }

@@ -1,10 +1,11 @@
 #pragma once
-// The write-ahead log of one worker, shared by all of its groups. It stores their entries and hard
+// The write-ahead log of one node, shared by all of its groups. It stores their entries and hard
 // states with one write and one sync per turn (design: docs/formats/log.md).
 //
 // Threads: the owner's executor makes all calls and receives all callbacks. close() may also be
 // called after that executor has ended. Only open(), close() and GroupLog::entries_now() wait for
-// the disk.
+// the disk. Another executor may make calls during an env::Visit. It needs none for
+// durable_sequence(), or for the GroupLog of a group that it alone changes.
 //
 // After a crash the log has everything that a durable callback reported, and possibly, in order,
 // some records staged after that. It never has a record without all earlier ones of the same

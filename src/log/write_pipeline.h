@@ -1,6 +1,7 @@
 #pragma once
 // Batches on their way to the disk.
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -71,6 +72,7 @@ class WritePipeline {
   // -- State.
   /// Entries before this position can be read from disk.
   Location written_end() const { return written_end_; }
+  /// Any thread.
   uint64_t durable_sequence() const { return durable_sequence_; }
   /// The oldest segment that is needed according to durable batches.
   uint64_t durable_needed() const { return durable_needed_; }
@@ -109,7 +111,7 @@ class WritePipeline {
   uint64_t next_sequence_;
   uint64_t next_offset_;  ///< In the active segment, after the sealed batches.
   Location written_end_;
-  uint64_t durable_sequence_;
+  std::atomic<uint64_t> durable_sequence_;
   uint64_t marked_sequence_;  ///< Value of the newest `synced` on disk.
   uint64_t mark_wanted_;
   uint64_t durable_needed_ = 0;

@@ -30,6 +30,7 @@ std::string why_older(const wire::Hello& hello, const wire::BootRecord& known) {
            " was already used by another process";
   }
   for (size_t worker = 0; worker < known.durable.size(); ++worker) {
+    if (worker > 0 && hello.recovered.size() == 1) break;  // The others were merged into the first.
     const uint64_t found = worker < hello.recovered.size() ? hello.recovered[worker] : 0;
     if (found >= known.durable[worker]) continue;
     return "its log " + std::to_string(worker) + " ends with batch " + std::to_string(found) +

@@ -34,6 +34,8 @@ void add_groups(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_writes_waiting_bytes", "Bytes of the waiting writes", h.write_bytes_waiting);
   f.gauge("multiraft_reads_waiting", "Reads that were admitted and have not completed yet",
           h.reads_waiting);
+  f.gauge("multiraft_worker_threads", "Threads over which the workers are spread at present",
+          h.worker_threads);
   f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers", h.turns);
   f.counter("multiraft_groups_visited_total", "Groups visited by turns", h.groups_visited);
   f.gauge("multiraft_worker_pause_seconds_max",

@@ -103,8 +103,8 @@ ABSL_FLAG(std::string, allowed_hosts, "",
           "more host names of this node and its proxies, such as kv.example.com; if given, all "
           "requests for other names are refused (421)");
 ABSL_FLAG(uint32_t, workers, 0,
-          "worker threads; 0: one per core, as far as memory and disk allow. Fixed once the state "
-          "directory exists");
+          "the most threads that serve requests; the node uses only as many as its load needs. 0: "
+          "one per core, as far as memory and disk allow");
 ABSL_FLAG(std::string, engine, "rocksdb", "storage engine for keys and values: rocksdb or memory");
 ABSL_FLAG(uint32_t, engine_files, 0,
           "table files that the engine keeps open; 0: a quarter of the open file limit");

@@ -104,7 +104,7 @@ class WorkerTransport {
   virtual ~WorkerTransport() = default;
   /// Queues a message. False: it will not be sent (no address, or the queue is full).
   virtual bool send(NodeId to, const wire::GroupMessage& message) = 0;
-  /// The id must be below 2^63 and larger than earlier ones. kUnavailable: no address. kOverloaded:
+  /// The id must be below 2^63 and differ from earlier ones. kUnavailable: no address. kOverloaded:
   /// too many bytes are waiting, or a write would wait longer than
   /// TransportOptions::request_wait_max_ns. After an error nothing will be sent.
   virtual Status send(NodeId to, wire::Request request) = 0;
@@ -115,6 +115,10 @@ class WorkerTransport {
   /// process ignores the answer. A request that came by call() is recognized by its id, because its
   /// sender may have no address; its answer is sent at once.
   virtual bool send(const Process& to, wire::Response response) = 0;
+  /// Opens the connection to the node before anything is sent, unless it is open or being retried.
+  virtual void connect(NodeId to) = 0;
+  /// True if the connection does not keep up with what is queued for it.
+  virtual bool is_congested(NodeId to) const = 0;
   /// Queues a pulse for every known node, ahead of bulk data.
   virtual void send_to_all(const wire::Pulse& pulse) = 0;
   /// Ends the turn: sends one batch to each node for which something is queued. If a write to a
@@ -220,7 +224,7 @@ struct TransportOptions {
 
   // -- What nodes know about each other's past (docs/adr/0010-state-rollback.md).
 
-  /// For each worker, up to where its log was recovered at the start.
+  /// For each log, up to where it was recovered at the start. If there is one, all workers use it.
   std::vector<uint64_t> recovered;
   /// The result of Transport::boots() that an earlier process of this node has saved.
   std::vector<wire::BootRecord> boots;

@@ -24,7 +24,7 @@ from harness import PORTS, ROOT, eventually
 from history import take_through_checkpoint, watch_from
 from preload import preload
 from scratch import small_disk
-from stalled_threads import CannotTrace, stalled_thread
+from stalled_threads import CannotTrace, stalled_thread, times_run
 from stores import b64, etcd_host
 from test_health import SKEW_LIBRARY
 from test_stalled_disk import Disk
@@ -142,8 +142,16 @@ def require_root() -> None:
 @contextlib.contextmanager
 def stalled_worker(node: Any, worker: int = 0) -> Iterator[None]:
     """Stops a worker while it waits for events, so that it holds no lock. The first has group 0."""
+    eventually(lambda: node.metric("multiraft_worker_threads") == 1, "the node is calm", 90)
     try:
-        with stalled_thread(node, f"worker-{worker}"):
+        with contextlib.ExitStack() as stack, contextlib.ExitStack() as meanwhile:
+            if worker > 0:
+                # It gets a thread of its own only when the common one is stuck.
+                runs = times_run(node, f"worker-{worker}")
+                meanwhile.enter_context(stalled_thread(node, "worker-0"))
+                eventually(lambda: times_run(node, f"worker-{worker}") > runs + 1, "it has moved")
+            stack.enter_context(stalled_thread(node, f"worker-{worker}"))
+            meanwhile.close()
             yield
     except CannotTrace as reason:
         pytest.skip(str(reason))

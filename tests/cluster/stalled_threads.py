@@ -18,9 +18,8 @@ class CannotTrace(Exception):
     """This user may not trace its child processes."""
 
 
-@contextlib.contextmanager
-def stalled_thread(node: Node, name: str, idle_calls: set[int] = POLLS) -> Iterator[None]:
-    """Waits until the thread exists, and stops it in an idle call, so that it holds no lock."""
+def task_of(node: Node, name: str) -> pathlib.Path:
+    """Waits until the thread exists."""
     assert node.process
     tasks = pathlib.Path(f"/proc/{node.process.pid}/task")
 
@@ -31,7 +30,17 @@ def stalled_thread(node: Node, name: str, idle_calls: set[int] = POLLS) -> Itera
                     return each
         return None
 
-    task = eventually(find, f"the thread {name} exists", interval_s=0.002)
+    return pathlib.Path(eventually(find, f"the thread {name} exists", interval_s=0.002))
+
+
+def times_run(node: Node, name: str) -> int:
+    return int((task_of(node, name) / "schedstat").read_text().split()[2])
+
+
+@contextlib.contextmanager
+def stalled_thread(node: Node, name: str, idle_calls: set[int] = POLLS) -> Iterator[None]:
+    """Stops the thread in an idle call, so that it holds no lock."""
+    task = task_of(node, name)
     thread = int(task.name)
 
     def ptrace(request: int) -> int:

@@ -212,11 +212,11 @@ def test_OldSegment_WithAFlippedBit_IsRefusedAndHealsBothWays(new_cluster):
 
 
 @pytest.mark.parametrize("flags", [[], ["-force_new_cluster"]], ids=["plain", "forced"])
-@pytest.mark.parametrize("lost", ["", "0", "1", "1/*.seg", "1/*.end", "workers"])
+@pytest.mark.parametrize("lost", ["", "0", "0/*.seg", "0/*.end", "workers"])
 def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
     node = new_cluster(flags=["-log_segment_mb=13", "-workers=2"]).add(1).start().wait_ready()
     assert node.ask("POST", "/v1/groups", {"id": 2, "members": [1]}).status == 201
-    node.write(2, "key", "in the log of worker 1")
+    node.write(2, "key", "in the log")
     cluster_id = node.ask("GET", "/v1/cluster").json()["id"]
     node.kill()
     aside = {path: node.state_dir.parent / f"aside-{path.name}"

@@ -96,7 +96,7 @@ def test_LeaderThatWasReplacedWhileItHibernated_ServesNothingStale(new_cluster):
 
 
 def test_RestartWithOtherNumbersOfWorkers_GroupsStillHibernate(new_cluster):
-    """The state directory decides, as after a move to a machine with more or fewer cores."""
+    """As after a move to a machine with more or fewer cores."""
     cluster = new_cluster(flags=["-workers=3"]).start(3)
     for node, workers in zip(cluster, (1, 8, 8)):
         node.stop()

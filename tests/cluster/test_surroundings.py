@@ -4,6 +4,7 @@ Files of the test stand in for those of the system, in a mount namespace of the 
 """
 
 import os
+import pathlib
 import shlex
 import socket
 
@@ -47,8 +48,8 @@ def test_ControlGroup_LimitsTheWorkers(new_cluster, tmp_path, membership, files,
         (tmp_path / name).write_text(text + "\n")
     mounts = {"/sys/fs/cgroup": tmp_path, "/proc/$$/cgroup": tmp_path / "own"}
     node = start_with(new_cluster().add(1), mounts)
-    workers = sum(path.is_dir() for path in (node.state_dir / "log").iterdir())
-    assert (workers == 1) == is_limited
+    threads = pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/comm")
+    assert any(path.read_text() == "worker-1\n" for path in threads) != is_limited
 
 
 def test_Name_IsListenedOnAtEveryAddress(new_cluster, tmp_path):

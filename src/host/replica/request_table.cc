@@ -108,18 +108,19 @@ void RequestTable::drop_if(Predicate predicate, const char* why) {
   }
 }
 
-void RequestTable::disconnected(NodeId node, bool ever_connected) {
+void RequestTable::disconnected(NodeId node, bool ever_connected, Route route) {
+  const auto is_lost = [&](const Pending& p) { return p.node == node && p.route == route; };
   if (!ever_connected) {
     // The transport discards requests for a connection that could not be made.
     std::vector<uint64_t> ids;
     for (const auto& [id, pending] : pending_) {
-      if (pending.node == node) ids.push_back(id);
+      if (is_lost(pending)) ids.push_back(id);
     }
     std::sort(ids.begin(), ids.end());
     for (uint64_t id : ids) not_sent(id);
     return;
   }
-  drop_if([&](const Pending& p) { return p.node == node; },
+  drop_if(is_lost,
           "the connection to the leader broke before it responded: the outcome is unknown");
 }
 

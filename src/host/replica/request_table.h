@@ -37,6 +37,13 @@ class RequestTable {
   /// Sees the result of a write that its leader has applied, before the client does. May be null.
   using Applied = std::function<void(GroupId, const WriteResult&)>;
 
+  /// The connection in which a request was queued: whose it is, and how often it had broken before.
+  struct Route {
+    uint32_t worker;
+    uint64_t breaks;
+    friend bool operator==(const Route&, const Route&) = default;
+  };
+
   RequestTable(uint32_t worker, uint64_t random, Again again, Applied applied = nullptr)
       : next_id_(first_request_id(worker, random)),
         again_(std::move(again)),
@@ -47,6 +54,7 @@ class RequestTable {
                        Callback<void(Result<CallPayload>)> done, bool is_punctual = false);
   /// The earliest deadline that a client has set; Patience::kNever if there is none.
   env::MonotonicTime next_punctual_deadline() const;
+  void queued(uint64_t id, Route route) { pending_.at(id).route = route; }
   /// The request was not sent after all. A write is tried again.
   void not_sent(uint64_t id);
   /// The same, but the caller gets the error `why`.
@@ -54,7 +62,7 @@ class RequestTable {
   /// Ignored unless `from` is the node that was asked.
   void answered(NodeId from, const wire::Response& response);
   /// The connection broke. If `ever_connected` is false it never existed, so nothing was sent.
-  void disconnected(NodeId node, bool ever_connected);
+  void disconnected(NodeId node, bool ever_connected, Route route = {});
   /// Ends requests past their deadline. `take_back` removes a request from the send queue and
   /// returns true if it was never sent: then it certainly had no effect.
   using TakeBack = std::function<bool(NodeId node, uint64_t id)>;
@@ -76,6 +84,7 @@ class RequestTable {
  private:
   struct Pending {
     NodeId node;
+    Route route{};
     GroupId group;
     env::MonotonicTime deadline;
     bool is_punctual = false;

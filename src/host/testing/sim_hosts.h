@@ -40,6 +40,8 @@ class SimHosts {
   static std::string name(size_t i) { return "node" + std::to_string(i + 1); }
 
   void start(size_t i);
+  /// For the processes that start from now on.
+  void set_workers(uint32_t workers) { base_.workers = workers; }
   /// Ends the process without a shutdown. If `power` is set, the machine also loses unsynced data.
   void crash(size_t i, std::optional<env::CrashMode> power = std::nullopt);
   /// Stops or resumes the worker's thread, while time goes on.
@@ -83,7 +85,7 @@ class SimHosts {
   GroupId or_all(GroupId group) const { return group ? group : group_; }
 
   const uint64_t seed_;
-  const HostOptions base_;
+  HostOptions base_;
   const GroupId group_;
   const std::function<kv::KvListeners(size_t)> listeners_;
   const std::function<HostListener&(size_t)> host_listeners_;

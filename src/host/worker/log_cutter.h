@@ -1,6 +1,6 @@
 #pragma once
 // Deletes the old part of one replica's log, and makes the state durable so that it may be deleted
-// (docs/adr/0003-one-log-per-worker.md).
+// (docs/adr/0003-one-log.md).
 //
 //   start                     released                            applied      last
 //     | backlog: a member lacks it | tail, and what is not durable (compaction.h) |...|

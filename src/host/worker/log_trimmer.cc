@@ -31,7 +31,8 @@ void LogTrimmer::trim_idle(const ReplicaTable& replicas) {
 // segments old. The log would read those back one by one, and copy them to free their segments.
 void LogTrimmer::trim_old(const ReplicaTable& replicas, const log::LogStats& stats,
                           env::MonotonicTime now) {
-  const uint64_t written = stats.bytes_written / node_.options.log_segment_bytes;
+  const uint64_t written =
+      stats.bytes_written / node_.options.log_segment_bytes / node_.options.workers_per_log();
   if (std::exchange(segments_written_, written) != written) {
     for (Replica* replica : replicas.in_order()) replica->age_log_entries();
     next_old_trim_ = now;
@@ -62,12 +63,15 @@ void LogTrimmer::tick(const ReplicaTable& replicas, log::Log& log, env::Monotoni
 
 LogRoom LogTrimmer::room_of(const log::LogStats& stats) const {
   const HostOptions& options = node_.options;
-  return {.disk_bytes = node_.disk->total_bytes() / options.workers,
+  return {.disk_bytes = node_.disk->total_bytes() / options.logs,
           .pressure = node_.disk->pressure(),
           .cache_bytes = options.worker_log_cache_bytes(),
           .segment_bytes = options.log_segment_bytes,
-          .usual_segments = kActiveLogSegments + options.log_segments_kept + options.log_spares_max,
-          .segments = stats.segments};
+          .usual_segments =
+              kActiveLogSegments + uint64_t{options.workers_per_log()} *
+                                       (options.log_segments_kept + options.log_spares_max),
+          .segments = stats.segments,
+          .workers = options.workers_per_log()};
 }
 
 // The limits on entries cannot bound the files, because a few entries can keep a whole segment, and
@@ -77,7 +81,7 @@ void LogTrimmer::limit_files(const ReplicaTable& replicas, log::Log& log, const 
   const LogAllowance allowance = log_allowance(room);
   log.set_segments_max(allowance.segments_max);
   const auto spare_bytes = static_cast<int64_t>(allowance.spare_segments * room.segment_bytes);
-  if (spare_bytes != spare_bytes_) {
+  if (is_first_ && spare_bytes != spare_bytes_) {
     node_.disk->add_spare_log_bytes(spare_bytes - std::exchange(spare_bytes_, spare_bytes));
   }
   const auto vacate = [&](uint64_t segments, Vacating entries) {
@@ -97,7 +101,9 @@ void LogTrimmer::limit_files(const ReplicaTable& replicas, log::Log& log, const 
   is_flush_urgent_ = false;
   if (!has_backlogs_) return;
   // A log without backlogs may have its usual length, however few descriptors there are.
-  const uint64_t files_max = std::max(node_.options.log_retention.segments, room.usual_segments);
+  const uint64_t files_max =
+      std::max(std::min<uint64_t>(node_.options.log_retention.segments, UINT32_MAX) * room.workers,
+               room.usual_segments);
   vacate(room.segments - std::min(room.segments, files_max), Vacating::kBacklog);
 }
 

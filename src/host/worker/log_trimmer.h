@@ -21,7 +21,8 @@ namespace multiraft::host {
 /// On the worker's thread.
 class LogTrimmer {
  public:
-  explicit LogTrimmer(SharedParts& node) : node_(node), meter_(node) {}
+  /// Of the workers that share a log, the first one reports the space that it could free.
+  LogTrimmer(SharedParts& node, bool is_first) : node_(node), is_first_(is_first), meter_(node) {}
 
   /// Call this once per heartbeat interval.
   void tick(const ReplicaTable& replicas, log::Log& log, env::MonotonicTime now);
@@ -44,6 +45,7 @@ class LogTrimmer {
   LogRoom room_of(const log::LogStats& stats) const;
 
   SharedParts& node_;
+  const bool is_first_;
   SnapshotMeter meter_;
   size_t next_idle_ = 0;  ///< Position in ReplicaTable::in_order().
   env::MonotonicTime no_cut_before_;

@@ -13,6 +13,7 @@
 #include "host/options.h"
 #include "host/snapshot/snapshot_store.h"
 #include "host/worker/flush_pacer.h"
+#include "host/worker/node_logs.h"
 #include "host/worker/nursery.h"
 #include "host/worker/state_remover.h"
 #include "host/worker/worker_count.h"
@@ -37,6 +38,8 @@ struct SharedParts {
   env::Environment& env;
   HostListener& listener;
   nodes::PulseBoard pulses;
+  NodeLogs logs;
+  std::atomic<uint32_t> threads_in_use;  ///< See Spreading.
   std::unique_ptr<SnapshotStore> snapshots;
   std::unique_ptr<DiskGuard> disk;
   FlushPacer flushes;

@@ -29,9 +29,11 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       random_(node.env.random_u64()),
       admission_(admission_limits(node.options)),
       lanes_(index, node.options, node.env.clock(), node.listener),
-      disk_(node.options.identity.node, log_directory_of(node.options.state_dir, index),
+      disk_(node.options.identity.node,
+            log_directory_of(node.options.state_dir, node.options.log_of(index)),
             node.options.election_ns, node.listener),
-      log_trimmer_(node),
+      log_trimmer_(node, index < node.options.logs),
+      links_(index, executor, node),
       liveness_(static_cast<uint32_t>(node.options.election_ns / node.options.heartbeat_ns)),
       former_states_(*node.remover, node.options, node.env, executor, node.listener,
                      [this](const Status& status) { fatal(status); }),
@@ -60,47 +62,21 @@ Worker::~Worker() { lifetime_.end(); }
 // -- Start and end.
 
 Status Worker::open() {
-  log::LogOptions log_options;
-  log_options.directory = log_directory_of(options().state_dir, index_);
-  log_options.writer = options().log_writer;
-  log_options.segment_bytes = options().log_segment_bytes;
-  log_options.segments_kept = options().log_segments_kept;
-  log_options.spares_max = options().log_spares_max;
-  log_options.cache_bytes = options().worker_log_cache_bytes();
-  log_options.thread_name = "log-" + std::to_string(index_);
-  auto opened =
-      log::Log::open(log_options, node_.env, executor_, [this](Status status) { fatal(status); });
-  if (!opened) return opened.status();
-  log_ = std::move(*opened);
+  log_ = &node_.logs.of(index_);
   log_->notify_when_read([this](GroupId group) {
     if (Replica* replica = replicas_.find(group)) replica->retry_reads();
   });
-  warn_of(log_->stats());
   MR_RETURN_IF_ERROR(recover_births());
   for (GroupId group : log_->groups()) {
     MR_RETURN_IF_ERROR(open_group(group));
     const Replica& replica = *replicas_.find(group);
     (void)node_.nursery.occupy(group, replica.replica(), replica.unfilled());
   }
-  recovered_any_ = replicas_.size() > 0;
   return Status::ok();
 }
 
-void Worker::warn_of(const log::LogStats& stats) {
-  const std::string where = log_directory_of(options().state_dir, index_);
-  if (stats.torn_bytes_cut > 0) {
-    warn(where + ": removed an incomplete write of " + std::to_string(stats.torn_bytes_cut) +
-         " bytes at offset " + std::to_string(stats.torn_offset) + " of " + stats.torn_file +
-         ": the process ended while it was being written, so it was never confirmed to anybody");
-  }
-  if (!stats.writer_note.empty()) {
-    warn(where +
-         ": using pwrite and fdatasync, because io_uring does not work: " + stats.writer_note);
-  }
-}
-
 void Worker::start() {
-  transport_ = &node_.transport->worker(index_);
+  has_started_ = true;
   node_.pulses.worker_is_well(index_, now());
   punctual_since_ = now();
   schedule_.start(options().heartbeat_ns);
@@ -147,17 +123,34 @@ void Worker::fatal(const Status& status) {
 // -- Turns and ticks.
 
 void Worker::turn() {
-  if (closed() || failed_) return;
+  if (closed() || has_failed()) return;
   const env::MonotonicTime began = now();
   ++counts_.sums.turns;
   if (disk_.stalled()) disk_.watch(*log_, began);  // A stall may be over before anybody is refused.
-  send_phase();
-  apply_phase();
-  run_answers();
-  note_pause(began);
+  step_replicas();
+  executor_.after_neighbours([this, stepping_ns = now() - began] { finish_turn(stepping_ns); });
 }
 
-void Worker::send_phase() {
+void Worker::finish_turn(int64_t stepping_ns) {
+  if (closed() || has_failed()) return;
+  const env::MonotonicTime began = now() + -stepping_ns;
+  flush();
+  const bool has_applied = apply_phase();
+  if (!has_applied) {
+    run_answers();
+    return note_pause(began);
+  }
+  // Applying has produced the responses to forwarded writes.
+  executor_.after_neighbours([this, turn_ns = now() - began] {
+    if (closed()) return;
+    const env::MonotonicTime resumed = now();
+    links_.flush();
+    run_answers();
+    note_pause(resumed + -turn_ns);
+  });
+}
+
+void Worker::step_replicas() {
   turn_budget_.begin_turn();
   schedule_.visit_active([this](Replica& replica) {
     ++counts_.sums.groups_visited;
@@ -165,8 +158,11 @@ void Worker::send_phase() {
     replica.process_ready();
     if (!replica.scheduling.applying && replica.begin_apply()) replica.lane->add(replica);
   });
+}
+
+void Worker::flush() {
   log_->flush();
-  transport_->flush();
+  links_.flush();
 }
 
 void Worker::note_pause(env::MonotonicTime since) {
@@ -174,11 +170,14 @@ void Worker::note_pause(env::MonotonicTime since) {
   counts_.pauses.note(ended - since, ended);
 }
 
-void Worker::apply_phase() {
-  if (!lanes_.has_work() && !lanes_.retry_at()) return;
+bool Worker::apply_phase() {
+  if (!lanes_.has_work() && !lanes_.retry_at()) return false;
   const uint64_t applied_before = counts_.sums.entries_applied;
   counts_.apply_began = now();
-  if (const Status status = lanes_.run(); !status) return fatal(status);
+  if (const Status status = lanes_.run(); !status) {
+    fatal(status);
+    return false;
+  }
   if (counts_.sums.entries_applied != applied_before) {
     counts_.sums.apply_latency.record(now() - counts_.apply_began);
   }
@@ -191,7 +190,7 @@ void Worker::apply_phase() {
   }
   if (lanes_.has_work()) schedule_.turn_soon();
   if (const auto retry = lanes_.retry_at()) schedule_.turn_at(*retry);
-  transport_->flush();  // Sends answers to forwarded writes.
+  return true;
 }
 
 void Worker::answer(Answers::Write write) {
@@ -236,7 +235,7 @@ void Worker::begin_interval() {
 }
 
 void Worker::tick() {
-  if (closed() || failed_) return;
+  if (closed() || has_failed()) return;
   const int64_t heartbeat_ns = options().heartbeat_ns;
   note_pause(schedule_.tick_time());
   const int64_t late_ns = now() - schedule_.tick_time();
@@ -273,7 +272,10 @@ void Worker::tick() {
   }
   if (!campaigns_.empty()) start_campaigns();
   // A late tick means that the worker has long tasks, and the turn would wait for more of them.
-  if (late_ns > heartbeat_ns / 4 && !failed_) send_phase();
+  if (late_ns > heartbeat_ns / 4 && !has_failed()) {
+    step_replicas();
+    flush();
+  }
   schedule_.turn_soon();
   schedule_.tick_after(next_tick_ns);
 }

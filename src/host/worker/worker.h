@@ -1,5 +1,6 @@
 #pragma once
-// A worker is one thread with its groups, their shared log and its connections to other nodes.
+// A worker is one executor with its groups and its connections to other nodes. Workers that share a
+// thread take the steps of their turns together, and so share their log writes and frames.
 //
 // A turn takes everything that arrived and steps each replica that has work. It makes one log
 // write and sends one batch per destination, applies what is committed, and answers clients.
@@ -31,6 +32,7 @@
 #include "host/worker/early_messages.h"
 #include "host/worker/engine_lanes.h"
 #include "host/worker/former_states.h"
+#include "host/worker/links.h"
 #include "host/worker/log_trimmer.h"
 #include "host/worker/replica_table.h"
 #include "host/worker/schedule.h"
@@ -46,14 +48,15 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Worker(uint32_t index, env::Executor& executor, SharedParts& node);
   ~Worker() override;
 
-  /// Recovers the log and the state machines of its groups. Blocks.
+  /// Recovers the state machines of its groups, once the logs are open. Blocks.
   Status open();
   /// Starts to accept messages and to tick.
   void start();
-  /// Fails waiting requests and closes the log. Blocks.
+  /// Fails waiting requests, and stops using the log.
   void close();
 
   env::Executor& executor() { return executor_; }
+  Links& links() { return links_; }
   std::vector<std::pair<GroupId, ReplicaId>> replicas() const;
 
   // -- What the host is asked for (node_host.h). Answers to writes and reads come at the end of a
@@ -98,9 +101,6 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<void(Status)> done);
   /// NodeHost::retire().
   void retire(GroupId group, ReplicaId id, Callback<void(ReadPermit)> done);
-  /// True if the log contained groups at the start. An empty log may mean that the old one was
-  /// lost. Then other files are kept, because they may be all that is left.
-  bool recovered_any() const { return recovered_any_; }
   /// A split of `parent`, now durable, has created a replica, perhaps for another worker. `leads`:
   /// the parent leads, and so should the offspring. Calls Replica::birth_done() at the end.
   void make_offspring(Replica& parent, const StateMachineEngine::Birth& birth, bool leads) override;
@@ -233,20 +233,23 @@ class Worker final : public ReplicaContext, public transport::Receiver {
 
   bool closed() const { return open_.ended(); }
   /// True between start() and close().
-  bool running() const { return transport_ && !closed(); }
+  bool running() const { return has_started_ && !closed(); }
+  bool has_failed() const { return failed_ || node_.logs.has_failed(); }
   /// A callback for another thread: it runs `work` on this worker's, unless that is closed by then.
   template <class Work>
   auto posted_here(Work work) {
     return env::posted_to(executor_, if_alive(open_, std::move(work)));
   }
-  void warn_of(const log::LogStats& stats);
   Status open_group(GroupId group);
 
   // Turns and ticks.
   void turn();
   void begin_interval();
-  void send_phase();
-  void apply_phase();
+  void step_replicas();
+  void flush();
+  void finish_turn(int64_t stepping_ns);
+  /// False if there was nothing to apply.
+  bool apply_phase();
   void answer(Answers::Write write);
   void answer(Answers::Read read);
   void run_answers_soon();
@@ -265,6 +268,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void propose_for(const transport::Process& from, wire::Request request);
   void respond(const transport::Process& to, uint64_t request_id, StatusCode code,
                CallPayload payload);
+  void route_ended(NodeId node, bool ever_connected, RequestTable::Route route);
   bool is_withheld(const raft::Message& message);
 
   // Elections.
@@ -329,17 +333,17 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Admission admission_;  ///< Must outlive the replicas.
   TurnBudget turn_budget_;
   EngineLanes lanes_;
-  std::unique_ptr<log::Log> log_;
+  log::Log* log_ = nullptr;  ///< Null before open().
   LogDisk disk_;
   LogTrimmer log_trimmer_;
-  transport::WorkerTransport* transport_ = nullptr;  ///< Null before start().
-  nodes::PulseWatch liveness_;                       ///< Must outlive the replicas.
+  Links links_;
+  nodes::PulseWatch liveness_;  ///< Must outlive the replicas.
   ReplicaTable replicas_;
   FormerStates former_states_;
   CampaignQueue campaigns_;
   Schedule schedule_;
 
-  bool recovered_any_ = false;
+  bool has_started_ = false;
   bool failed_ = false;
   bool is_falling_silent_ = false;
   env::MonotonicTime punctual_since_;  ///< The start, or the last tick that came late.

@@ -10,7 +10,9 @@
 namespace multiraft::host {
 namespace {
 
-constexpr uint32_t kWorkersMax = 64;
+/// The file with the number of logs has this text until the merged ones are deleted. Nothing is
+/// deleted because of a number alone, which might be damaged.
+constexpr std::string_view kMergedText = "1 merged\n";
 
 std::string count_path(const std::string& state_dir) { return state_dir + "/log/workers"; }
 
@@ -29,10 +31,10 @@ Status with_repair_advice(const Status& status) {
                              ". A cluster of one node needs a backup: see docs/operate/backup.md"};
 }
 
-Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& state_dir) {
+Result<uint32_t> stored_log_count(env::FileSystem& fs, const std::string& state_dir) {
   const std::string path = count_path(state_dir);
   auto text = fs.read_file(path);
-  if (text.status().code() == StatusCode::kNotFound) return missing(path, "the number of workers");
+  if (text.status().code() == StatusCode::kNotFound) return missing(path, "the number of logs");
   if (!text) return text.status();
   uint32_t count = 0;
   for (char c : *text) {
@@ -40,8 +42,7 @@ Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& sta
       count = count * 10 + static_cast<uint32_t>(c - '0');
   }
   if (count == 0 || count > kWorkersMax) {
-    return with_copy_advice(
-        {StatusCode::kCorruption, path + ": offset 0: not a number of workers"});
+    return with_copy_advice({StatusCode::kCorruption, path + ": offset 0: not a number of logs"});
   }
   return count;
 }
@@ -56,22 +57,33 @@ Result<bool> has_segment(env::FileSystem& fs, const std::string& directory) {
 }
 
 Status check_logs(env::FileSystem& fs, const std::string& state_dir, bool has_end_markers) {
-  const Result<uint32_t> count = stored_worker_count(fs, state_dir);
+  const Result<uint32_t> count = stored_log_count(fs, state_dir);
   if (!count) return count.status();
-  for (uint32_t worker = 0; worker < *count; ++worker) {
-    const std::string directory = log_directory_of(state_dir, worker);
+  for (uint32_t log = 0; log < *count; ++log) {
+    const std::string directory = log_directory_of(state_dir, log);
     const Result<bool> exists = has_segment(fs, directory);
     if (!exists) return exists.status();
-    if (!*exists) return missing(directory, "the log of worker " + std::to_string(worker));
+    if (!*exists) return missing(directory, "the log");
     if (has_end_markers) MR_RETURN_IF_ERROR(with_copy_advice(log::check_log_end(fs, directory)));
   }
   return Status::ok();
 }
 
+Status delete_merged_logs(env::FileSystem& fs, const std::string& state_dir) {
+  const Result<std::string> text = fs.read_file(count_path(state_dir));
+  if (!text || *text != kMergedText) return text.status();
+  // If this process wrote the text, and failed, a crash could still bring the old number back.
+  MR_RETURN_IF_ERROR(fs.sync_directory(state_dir + "/log"));
+  for (uint32_t log = 1; log < kWorkersMax; ++log) {
+    MR_RETURN_IF_ERROR(fs.remove_all(log_directory_of(state_dir, log)));
+  }
+  MR_RETURN_IF_ERROR(fs.sync_directory(state_dir + "/log"));
+  return fs.write_file_atomically(count_path(state_dir), "1\n");
+}
+
 }  // namespace
 
-Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& state_dir,
-                                    uint32_t wanted) {
+Result<uint32_t> log_count(env::FileSystem& fs, const std::string& state_dir) {
   MR_RETURN_IF_ERROR(fs.create_directories(state_dir + "/log"));
   // Sync the parent first: files synced in a directory are lost if the directory's own name is.
   MR_RETURN_IF_ERROR(fs.sync_directory(state_dir));
@@ -80,17 +92,21 @@ Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& stat
     auto exists = fs.exists(path);
     if (!exists) return exists.status();
     if (!*exists) continue;
-    Result<uint32_t> stored = stored_worker_count(fs, state_dir);
+    Result<uint32_t> stored = stored_log_count(fs, state_dir);
     if (!stored) return with_repair_advice(stored.status());
+    MR_RETURN_IF_ERROR(delete_merged_logs(fs, state_dir));
     return stored;
   }
-  const uint32_t count = std::clamp<uint32_t>(wanted, 1, kWorkersMax);
-  MR_RETURN_IF_ERROR(fs.write_file_atomically(count_path(state_dir), std::to_string(count) + "\n"));
-  return count;
+  MR_RETURN_IF_ERROR(fs.write_file_atomically(count_path(state_dir), "1\n"));
+  return 1U;
 }
 
-std::string log_directory_of(const std::string& state_dir, uint32_t worker) {
-  return state_dir + "/log/" + std::to_string(worker);
+Status record_merged_logs(env::FileSystem& fs, const std::string& state_dir) {
+  return fs.write_file_atomically(count_path(state_dir), kMergedText);
+}
+
+std::string log_directory_of(const std::string& state_dir, uint32_t log) {
+  return state_dir + "/log/" + std::to_string(log);
 }
 
 Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir,

@@ -1,5 +1,5 @@
 #pragma once
-// Assigns groups to workers, each of which has a log in the state directory.
+// The logs in a state directory, and the assignment of groups to workers.
 
 #include <cstdint>
 #include <string>
@@ -10,14 +10,17 @@
 
 namespace multiraft::host {
 
-/// The number of workers is fixed when a state directory is created, because a group's entries stay
-/// in the log of its worker. `wanted` only applies to a new directory. Blocks.
-Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& state_dir,
-                                    uint32_t wanted);
+inline constexpr uint32_t kWorkersMax = 64;
 
-std::string log_directory_of(const std::string& state_dir, uint32_t worker);
+/// The number of logs, which is 1 for a new directory. One that was created before cluster version
+/// 7 may have more, each with the groups of one worker. Blocks.
+Result<uint32_t> log_count(env::FileSystem& fs, const std::string& state_dir);
+/// Makes the first log the only one. The next call of log_count() deletes the others. Blocks.
+Status record_merged_logs(env::FileSystem& fs, const std::string& state_dir);
 
-/// For a node that has run as a member: kCorruption unless every worker still has a log. A worker
+std::string log_directory_of(const std::string& state_dir, uint32_t log);
+
+/// For a node that has run as a member: kCorruption unless it still has all of its logs. It
 /// would otherwise create an empty one, and its replicas would forget votes and writes. From
 /// Feature::kLogEnds on, each log must also have its newest segment. `cluster_version` is that of
 /// the node file, which is saved only after this release has opened the logs. Blocks.

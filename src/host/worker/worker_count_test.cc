@@ -22,16 +22,17 @@ TEST(WorkerCount, Group_IsOnTheSameWorkerForGood) {
 TEST(WorkerCount, StateDirectory_KeepsTheNumberThatItWasMadeWith) {
   env::SimFileSystem disk;
   ASSERT_TRUE(disk.create_directories("state"));
-  EXPECT_EQ(*fixed_worker_count(disk, "state", 3), 3u);
-  EXPECT_EQ(*fixed_worker_count(disk, "state", 8), 3u);
+  EXPECT_EQ(*log_count(disk, "state"), 1u);
+  ASSERT_TRUE(disk.write_file_atomically("state/log/workers", "3\n"));
+  EXPECT_EQ(*log_count(disk, "state"), 3u);
   ASSERT_TRUE(disk.write_file_atomically("state/log/workers", "none\n"));
-  EXPECT_EQ(fixed_worker_count(disk, "state", 8).status().code(), StatusCode::kCorruption);
+  EXPECT_EQ(log_count(disk, "state").status().code(), StatusCode::kCorruption);
 }
 
 TEST(WorkerCount, ThatIsMissingBesideALog_IsNotGuessed) {
   env::SimFileSystem disk;
   ASSERT_TRUE(disk.create_directories(log_directory_of("state", 0)));
-  EXPECT_EQ(fixed_worker_count(disk, "state", 1).status().code(), StatusCode::kCorruption);
+  EXPECT_EQ(log_count(disk, "state").status().code(), StatusCode::kCorruption);
   EXPECT_FALSE(*disk.exists("state/log/workers"));
 }
 

@@ -21,7 +21,7 @@ void Worker::exchange_pulses() {
   is_falling_silent_ = now() - std::max(well_at, punctual_since_) >= options().election_ns &&
                        now() - well_at < 3 * options().election_ns;
   if (index_ == 0) {
-    if (const auto pulse = board.next_pulse()) transport_->send_to_all(*pulse);
+    if (const auto pulse = board.next_pulse()) node_.transport->worker(0).send_to_all(*pulse);
   }
   const nodes::PulseWatch::Changes changes = liveness_.tick(board.heard());
   for (const NodeId node : changes.silent) {

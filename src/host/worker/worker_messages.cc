@@ -1,6 +1,7 @@
 // Messages from and to other nodes.
 
 #include <algorithm>
+#include <functional>
 
 #include "base/coverage.h"
 #include "base/limits.h"
@@ -37,7 +38,7 @@ bool Worker::is_withheld(const raft::Message& message) {
 void Worker::send(GroupId group, raft::Message message) {
   if (disk_.stalled() && is_withheld(message)) return;
   const NodeId to = message.to.node();
-  transport_->send(to, wire::GroupMessage{group, std::move(message)});
+  links_.send(to, wire::GroupMessage{group, std::move(message)});
 }
 
 void Worker::on_message(NodeId from, wire::GroupMessage message) {
@@ -124,7 +125,7 @@ void Worker::on_request(const transport::Process& from, wire::Request request) {
                                                                  CallPayload payload) {
     if (kind != wire::RequestKind::kKeys) return respond(from, id, code, std::move(payload));
     if (!running()) return;
-    if (transport_->send(from, response_with(id, code, std::move(payload)))) {
+    if (links_.send(from, response_with(id, code, std::move(payload)))) {
       return schedule_.turn_soon();
     }
     // Short answers have a queue of their own. This one saves the other node from a timeout.
@@ -187,7 +188,7 @@ void Worker::propose_for(const transport::Process& from, wire::Request request) 
 void Worker::respond(const transport::Process& to, uint64_t request_id, StatusCode code,
                      CallPayload payload) {
   if (!running()) return;
-  transport_->send(to, response_with(request_id, code, std::move(payload)));
+  links_.send(to, response_with(request_id, code, std::move(payload)));
   schedule_.turn_soon();
 }
 
@@ -207,21 +208,16 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
   request.id = id;
   // The leader may be about to be replaced, and a write that was sent to it could not be retried.
   if (is_silent(leader) && liveness_.grace_ticks(leader) > 0) return requests_.not_sent(id);
-  if (const Status sent = transport_->send(leader, std::move(request)); !sent) {
-    // If the leader is unreachable the write waits. A full send queue is answered at once.
-    if (sent.code() == StatusCode::kUnavailable) {
-      requests_.not_sent(id);
-    } else {
-      requests_.refused(id, sent);
-    }
-  }
+  const Result<RequestTable::Route> route = links_.send(leader, std::move(request));
+  if (route) return requests_.queued(id, *route);
+  // If the leader is unreachable the write waits. A full send queue is answered at once.
+  if (route.status().code() == StatusCode::kUnavailable) return requests_.not_sent(id);
+  requests_.refused(id, route.status());
 }
 
 void Worker::end_hopeless_requests() {
   if (requests_.empty()) return;
-  const auto take_back = [this](NodeId node, uint64_t id) {
-    return transport_->take_back(node, id);
-  };
+  const auto take_back = [this](NodeId node, uint64_t id) { return links_.take_back(node, id); };
   requests_.expire(now(), take_back);
   const auto state_of_leader = [this](GroupId group, NodeId node) {
     using Leader = RequestTable::Leader;
@@ -262,8 +258,18 @@ void Worker::on_response(NodeId from, wire::Response response) {
 }
 
 void Worker::on_disconnected(NodeId node, bool ever_connected) {
+  const RequestTable::Route route = links_.note_break(node);
+  for (uint32_t i = 0; i < options().workers; ++i) {
+    if ((links_.passengers() >> i & 1) == 0) continue;
+    Worker& other = *node_.workers[i];
+    other.posted_here(std::bind_front(&Worker::route_ended, &other))(node, ever_connected, route);
+  }
+  route_ended(node, ever_connected, route);
+}
+
+void Worker::route_ended(NodeId node, bool ever_connected, RequestTable::Route route) {
   if (!running()) return;
-  requests_.disconnected(node, ever_connected);
+  requests_.disconnected(node, ever_connected, route);
   if (!ever_connected) return;
   for (Replica* replica : replicas_.led_by(options().identity.node)) replica->member_down(node);
   liveness_.disconnected(node);

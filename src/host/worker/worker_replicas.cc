@@ -156,10 +156,9 @@ void Worker::remove_from_log(GroupId group, ReplicaId id) {
 
 void Worker::drop_leftovers(const std::vector<GroupId>& groups) {
   if (closed()) return;
-  if (!recovered_any_) {
+  if (!node_.logs.had_groups(index_)) {
     MR_COVERAGE("states beside an empty log are kept");
-    warn("the log of worker " + std::to_string(index_) +
-         " was empty at the start, but there is data of " + std::to_string(groups.size()) +
+    warn("the log was empty at the start, but there is data of " + std::to_string(groups.size()) +
          " groups. They are kept until these groups are created here again");
     return;
   }

@@ -197,10 +197,9 @@ void Worker::ask(PeerPatience patience, NodeId node, wire::RequestKind kind, Cal
   request.kind = kind;
   request.payload = std::move(payload.body);
   request.tags = std::move(payload.tags);
-  if (const Status sent = transport_->send(node, std::move(request)); !sent) {
-    requests_.refused(id, sent);
-    return;
-  }
+  const Result<RequestTable::Route> route = links_.send(node, std::move(request));
+  if (!route) return requests_.refused(id, route.status());
+  requests_.queued(id, *route);
   schedule_.turn_soon();
 }
 
@@ -217,7 +216,7 @@ HostStats Worker::stats() {
   stats.checksum_failures = arrival_.failures();
   stats.disk_stalls = disk_.stalls();
   stats.disk_stalled_ns = disk_.stalled_ns();
-  if (log_) stats.log = log_->stats();
+  if (log_ && index_ < options().logs) stats.log = log_->stats();
   return stats;
 }
 

@@ -27,6 +27,7 @@ InboundConnection::InboundConnection(std::shared_ptr<Context> context, uint32_t 
       from_(hello.node),
       from_incarnation_(hello.incarnation),
       from_worker_(hello.worker),
+      from_log_(hello.recovered.size() == 1 ? 0 : hello.worker),
       sender_boots_(context_->nodes.boots().find(hello.node, hello.state)),
       contact_(context_->nodes.contacts().entry(hello.node)),
       stream_(std::move(stream)),
@@ -108,7 +109,7 @@ bool InboundConnection::on_batch(SharedBytes payload) {
         receiver_.on_pulse(from_, records.pulse());
         break;
       case wire::BatchReader::Item::kDurable:
-        if (sender_boots_) sender_boots_->note_durable(from_worker_, records.durable().sequence);
+        if (sender_boots_) sender_boots_->note_durable(from_log_, records.durable().sequence);
         continue;
       case wire::BatchReader::Item::kMalformed:
       case wire::BatchReader::Item::kEnd:

@@ -42,6 +42,7 @@ class InboundConnection final : public FrameReader::Handler,
   const NodeId from_;
   const uint64_t from_incarnation_;
   const uint32_t from_worker_;
+  const uint32_t from_log_;
   uint64_t announced_boots_ = 0;                                 ///< See BootTable::changes().
   const std::shared_ptr<nodes::BootTable::Entry> sender_boots_;  ///< The other side. May be null.
   nodes::CountedConnection contact_;

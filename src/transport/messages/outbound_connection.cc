@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "wire/call_tags.h"
 
 namespace multiraft::transport {
@@ -38,7 +39,7 @@ OutboundConnection::OutboundConnection(std::shared_ptr<Context> context, uint32_
 
 bool OutboundConnection::added(bool queued) {
   if (!queued) return false;
-  if (state_ == State::kIdle) connect();
+  connect_if_idle();
   if (queue_.has_full_batch()) write_next();
   return true;
 }
@@ -87,7 +88,7 @@ void OutboundConnection::write_next() {
   wire::BatchEncoder* batch = queue_.start_next(context_->now());
   if (batch == nullptr) return;
   const uint64_t durable = context_->options.receivers[worker_]->durable_sequence();
-  if (durable > announced_.durable) {
+  if (durable > announced_.durable && may_announce_durable()) {
     queue_.add_durable({durable});
     announced_.durable = durable;
   }
@@ -95,6 +96,12 @@ void OutboundConnection::write_next() {
   watch_silence();
   stream_->write(batch->finish(),
                  if_alive(weak_from_this(), [this](const Status& status) { written(status); }));
+}
+
+/// An earlier release would record it for a log with this worker's number, and later miss that log.
+bool OutboundConnection::may_announce_durable() const {
+  return worker_ == 0 || context_->options.recovered.size() != 1 ||
+         has_feature(contact_.announced_version(), Feature::kSharedLog);
 }
 
 void OutboundConnection::written(const Status& status) {
@@ -169,7 +176,7 @@ void OutboundConnection::on_handshake_accepted(Connection connection) {
 
 void OutboundConnection::stay_in_contact() {
   stays_in_contact_ = true;
-  if (state_ == State::kIdle) connect();
+  connect_if_idle();
 }
 
 /// Sends something that is acknowledged, so that both sides hear from each other.

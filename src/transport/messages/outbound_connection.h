@@ -48,6 +48,10 @@ class OutboundConnection final : public FrameReader::Handler,
   /// Sends the queue, at once or after the write under way.
   void flush();
 
+  void connect_if_idle() {
+    if (state_ == State::kIdle) connect();
+  }
+  bool is_congested() const { return state_ == State::kReady && queue_.has_full_batch(); }
   /// From now on keeps a connection even if there is nothing to send, with regular signs of life.
   void stay_in_contact();
   /// Addresses to try in turn, best first. Closes a connection to any other address.
@@ -70,6 +74,7 @@ class OutboundConnection final : public FrameReader::Handler,
   void connect();
   void on_handshake_accepted(Connection dialed);
   void write_next();
+  bool may_announce_durable() const;
   bool renew_if_outdated();
   void reconnect();
   void written(const Status& status);

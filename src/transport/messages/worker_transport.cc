@@ -60,6 +60,16 @@ bool WorkerTransportImpl::send(const Process& to, wire::Response response) {
   return true;
 }
 
+void WorkerTransportImpl::connect(NodeId to) {
+  const auto found = outbound_.find(to.value);
+  if (found != outbound_.end() && !context_->silent()) found->second->connect_if_idle();
+}
+
+bool WorkerTransportImpl::is_congested(NodeId to) const {
+  const auto found = outbound_.find(to.value);
+  return found != outbound_.end() && found->second->is_congested();
+}
+
 std::vector<NodeId> WorkerTransportImpl::known_nodes() const {
   std::vector<NodeId> nodes;
   nodes.reserve(outbound_.size());

@@ -34,6 +34,8 @@ class WorkerTransportImpl final : public WorkerTransport,
   Status send(NodeId to, wire::Request request) override;
   bool take_back(NodeId to, uint64_t request_id) override;
   bool send(const Process& to, wire::Response response) override;
+  void connect(NodeId to) override;
+  bool is_congested(NodeId to) const override;
   void send_to_all(const wire::Pulse& pulse) override;
   void flush() override;
 

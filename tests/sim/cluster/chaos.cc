@@ -397,8 +397,9 @@ void Chaos::put_old_disk() {
 void Chaos::flip_bit(uint64_t id) {
   if (!operators_.can_lose_disk(id) || !machines_.damage(id)) return;
   env::SimFileSystem& disk = machines_.node(id).disk();
-  const std::string folder =
+  std::string folder =
       "state/log/" + std::to_string(random_.below(machines_.node(id).settings().workers));
+  if (!disk.list(folder)) folder = "state/log/0";
   const auto names = disk.list(folder);
   if (!names || names->empty()) return;
   // A damaged header in any file stops the node before it reads a batch.

@@ -72,6 +72,9 @@ NodeSettings Machines::node_settings(uint64_t id) {
     node.compaction.backlog_bytes_max = 16 * limits::kKiB;
   }
   node.workers = settings_.workers_of(id);
+  node.workers_max = settings_.seed % 2 == 0 ? settings_.workers_max : 0;
+  node.has_log_per_worker = (settings_.seed / 2 + id) % 4 == 0;
+  node.varies_thread_load = settings_.seed % 7 != 0;
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
   node.history_bytes_max = settings_.saved_limits.range_bytes;

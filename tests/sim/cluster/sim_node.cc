@@ -40,6 +40,19 @@ Status SimNode::start(bool forces_new_cluster) {
   return status;
 }
 
+Status SimNode::choose_workers() {
+  env_.vary_thread_load(settings_.varies_thread_load);
+  const std::string logs = std::string(kStateDir) + "/log";
+  const Result<bool> has_run = env_.disk().exists(logs);
+  if (!has_run) return has_run.status();
+  if (*has_run && settings_.workers_max != 0) {
+    settings_.workers = 1 + static_cast<uint32_t>(env_.random_u64() % settings_.workers_max);
+  }
+  if (*has_run || !settings_.has_log_per_worker) return Status::ok();
+  MR_RETURN_IF_ERROR(env_.disk().create_directories(logs));
+  return env_.disk().write_file_atomically(logs + "/workers", std::to_string(settings_.workers));
+}
+
 Status SimNode::compose(bool forces_new_cluster) {
   if (settings_.front_door) {
     front_door_.emplace(env_, host_name(settings_.id), *settings_.front_door);
@@ -51,6 +64,7 @@ Status SimNode::compose(bool forces_new_cluster) {
     left_ = true;
     return Status(StatusCode::kConflict, "this node was removed from its cluster");
   }
+  MR_RETURN_IF_ERROR(choose_workers());
   SimEngineOptions engine_options = settings_.engine;
   engine_options.born = [this] {
     if (watch_.born) watch_.born(settings_.id);
@@ -72,6 +86,7 @@ Status SimNode::compose(bool forces_new_cluster) {
     facts.labels = labels;
   };
   MR_RETURN_IF_ERROR(node_->start(std::move(options), std::move(engine)));
+  settings_.workers = host().workers();
   return front_door_ ? front_door_->open(*node_) : Status::ok();
 }
 
@@ -168,7 +183,7 @@ host::HostOptions SimNode::host_options() {
   options.listen = {"", settings_.port};
   options.raft_address = env::Address{host_name(settings_.id), settings_.port}.to_string();
   options.workers = settings_.workers;
-  options.buffer_bytes = settings_.workers * settings_.worker_buffer_bytes;
+  options.buffer_bytes = settings_.worker_buffer_bytes;  // Each worker gets its minimum.
   options.worker_buffer_bytes_min = settings_.worker_buffer_bytes;
   options.log_retention.bytes = 4 * settings_.worker_buffer_bytes;
   options.leases = settings_.leases;

@@ -17,7 +17,7 @@ namespace multiraft::sim {
 
 inline constexpr uint16_t kRaftPort = 9000;
 
-/// The command line of a node. It is the same at every start.
+/// The command line of a node. Except for `workers`, it is the same at every start.
 struct NodeSettings {
   NodeId id;
   std::vector<NodeId> join;  ///< Empty: the node founds the cluster.
@@ -26,6 +26,9 @@ struct NodeSettings {
   uint16_t port = kRaftPort;
   uint32_t first_version_max = 0;  ///< Unless it is 0, the first process is an older binary.
   uint32_t workers = 1;
+  uint32_t workers_max = 0;         ///< Unless it is 0, each restart chooses `workers` anew.
+  bool has_log_per_worker = false;  ///< A new directory is created like one of release 0.5.0.
+  bool varies_thread_load = false;  ///< So that the workers keep changing their threads.
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
   uint64_t range_bytes_max = 0;     ///< Larger ranges are divided; 0: none is.
   uint64_t history_bytes_max = 0;   ///< For the saved rows of a range; 0: the default.
@@ -133,6 +136,7 @@ class SimNode final : public node::NodeListener {
   static std::string host_name(NodeId id) { return "n" + to_string(id); }
 
  private:
+  Status choose_workers();
   Status compose(bool forces_new_cluster);
   void destroy();
   node::KvNodeOptions kv_node_options();

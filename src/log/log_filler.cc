@@ -1,10 +1,9 @@
-#include "legacy/new_log.h"
+#include "log/log_filler.h"
 
+#include <map>
 #include <utility>
 
-#include "raft/entry_checksum.h"
-
-namespace multiraft::legacy {
+namespace multiraft::log {
 namespace {
 
 /// So many segments' worth of entries are in memory at once.
@@ -14,28 +13,29 @@ constexpr uint64_t kStagedEntryBytes = 64;
 
 }  // namespace
 
-NewLog::NewLog(env::Environment& env, env::Executor& owner, std::string directory,
-               uint64_t segment_bytes)
+LogFiller::LogFiller(env::Environment& env, env::Executor& owner, std::string directory,
+                     uint64_t segment_bytes)
     : env_(env), owner_(owner) {
   options_.directory = std::move(directory);
   options_.segment_bytes = segment_bytes;
   options_.full_scan_bytes = segment_bytes;
-  options_.writer = log::WriterKind::kPwrite;
+  options_.cache_bytes = 0;
+  options_.writer = WriterKind::kPwrite;
 }
 
-Status NewLog::create(GroupId id, const OldGroup& group) {
-  MR_RETURN_IF_ERROR(log_->create_group(id, group.replica, *group.log_start).status());
-  log::GroupAppend record;
+Status LogFiller::create(GroupId id, ReplicaId replica, const raft::Snapshot& log_start,
+                         const raft::HardState& hard_state, const raft::Snapshot* announced) {
+  MR_RETURN_IF_ERROR(log_->create_group(id, replica, log_start).status());
+  GroupAppend record;
   record.group = id;
-  record.hard_state = group.hard_state;
+  record.hard_state = hard_state;
   log_->stage(record, nullptr);
-  if (group.announced) log_->announce_install(id, *group.announced, nullptr);
+  if (announced != nullptr) log_->announce_install(id, *announced, nullptr);
   return Status::ok();
 }
 
-Status NewLog::append(GroupId id, raft::Entry entry) {
-  raft::seal(raft::group_checksum_seed(id), entry);
-  log::GroupAppend record;
+Status LogFiller::append(GroupId id, const raft::Entry& entry) {
+  GroupAppend record;
   record.group = id;
   record.entries = {&entry, 1};
   log_->stage(record, nullptr);
@@ -43,12 +43,12 @@ Status NewLog::append(GroupId id, raft::Entry entry) {
   return staged_bytes_ < kStagedSegmentsMax * options_.segment_bytes ? Status::ok() : sync();
 }
 
-NewLog::Extent NewLog::extent_of(const log::GroupLog& group) {
+LogFiller::Extent LogFiller::extent_of(const GroupLog& group) {
   return {group.last_index(), group.initial_state().hard_state,
           group.announced_install() != nullptr};
 }
 
-Status NewLog::sync() {
+Status LogFiller::sync() {
   const auto extents = [this] {
     std::map<GroupId, Extent> all;
     if (!log_) return all;
@@ -59,7 +59,7 @@ Status NewLog::sync() {
   log_.reset();
   staged_bytes_ = 0;
   // Whatever an open() finds, it makes durable.
-  auto opened = log::Log::open(options_, env_, owner_, nullptr);
+  auto opened = Log::open(options_, env_, owner_, nullptr);
   if (!opened) return opened.status();
   log_ = std::move(*opened);
   if (extents() == staged) return Status::ok();
@@ -67,4 +67,4 @@ Status NewLog::sync() {
           options_.directory + " could not be written: the disk is full, or it fails"};
 }
 
-}  // namespace multiraft::legacy
+}  // namespace multiraft::log

@@ -1,0 +1,79 @@
+// Workers that share a log, threads and connections. Whole hosts on simulated machines.
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "host/testing/sim_hosts.h"
+#include "host/worker/worker_count.h"
+
+namespace multiraft::host::testing {
+namespace {
+
+constexpr uint32_t kWorkers = 4;
+
+HostOptions with_workers(uint32_t workers) {
+  HostOptions options;
+  options.workers = workers;
+  options.hibernate = false;
+  return options;
+}
+
+/// Its worker is not the carrier of node 1 or 2.
+GroupId passenger_group() {
+  GroupId group(1);
+  while (worker_of_group(group, kWorkers) != 3) ++group.value;
+  return group;
+}
+
+TEST(SharedThreads, NumberOfWorkers_CanChangeAtEveryStart) {
+  SimHosts s(1, with_workers(kWorkers));
+  for (const uint32_t workers : {1U, 7U, 2U}) {
+    ASSERT_TRUE(s.put(0, "key", std::to_string(workers)));
+    s.set_workers(workers);
+    for (size_t i = 0; i < SimHosts::kNodes; ++i) s.crash(i, env::CrashMode::kKeepNone);
+    for (size_t i = 0; i < SimHosts::kNodes; ++i) s.start(i);
+    EXPECT_EQ(s.host(0).workers(), workers);
+    EXPECT_EQ(s.get(0, "key"), std::to_string(workers));
+  }
+}
+
+TEST(SharedThreads, Passenger_LearnsAtOnceThatItsForwardedWriteIsLost) {
+  SimHosts s(1, with_workers(kWorkers), passenger_group());
+  ASSERT_TRUE(s.put(1, "key", "first"));
+  ASSERT_EQ(s.stats(1).worker_threads, 1U);
+  s.machine(0).freeze(true);
+  const SimHosts::Write write = s.start_write(1, kv::encode_put("key", "second"));
+  s.pass(SimHosts::kHeartbeatNs);
+  s.network().break_connections(SimHosts::name(1), SimHosts::name(0));
+  ASSERT_TRUE(s.until([&] { return write->has_value(); }, SimHosts::kHeartbeatNs));
+  EXPECT_EQ((*write)->status.code(), StatusCode::kUnknownOutcome);
+  s.machine(0).freeze(false);
+}
+
+TEST(SharedThreads, StuckCarrier_DoesNotHoldUpItsPassengers) {
+  SimHosts s(1, with_workers(kWorkers), passenger_group());
+  ASSERT_TRUE(s.put(0, "key", "first"));
+  s.machine(0).set_paused("worker-1", true);
+  const env::MonotonicTime began = s.now();
+  EXPECT_TRUE(s.put(0, "key", "second"));
+  EXPECT_LT(s.now() - began, SimHosts::kElectionNs / 2);
+  s.pass(2 * SimHosts::kHeartbeatNs);
+  s.machine(0).set_paused("worker-1", false);
+  EXPECT_EQ(s.stats(0).worker_threads, kWorkers);
+  s.pass(3 * env::kSecond);
+  EXPECT_EQ(s.stats(0).worker_threads, 1U);
+}
+
+TEST(SharedThreads, WorkersOfAProgramsEngine_KeepTheirThreads) {
+  HostOptions options = with_workers(kWorkers);
+  options.moves_workers = false;
+  SimHosts s(1, options);
+  ASSERT_TRUE(s.put(1, "key", "value"));
+  EXPECT_EQ(s.stats(0).worker_threads, kWorkers);
+}
+
+}  // namespace
+}  // namespace multiraft::host::testing
