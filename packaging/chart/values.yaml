@@ -16,8 +16,8 @@ scaleDownFrom: 0
 # The same confirmation for `helm template` and Argo CD. The refusal of the guards names its value.
 scaleDownGeneration: 0
 
-# Creates admission policies that refuse fewer replicas, other workers and the default image, even
-# in `helm rollback` or the output of `helm template`. Turn this off if you may not create objects
+# Creates admission policies that refuse fewer replicas and the default image, even in
+# `helm rollback` or the output of `helm template`. Turn this off if you may not create objects
 # outside of the namespace.
 guards: true
 
@@ -37,7 +37,7 @@ zones:
 # The resources of each node. It gets 80% of the memory as -memory_mb.
 cpu: 1
 memory: 2Gi
-# The number of workers cannot be changed after the installation.
+# The most threads that serve requests. A node uses only as many as its load needs.
 workers: 2
 storage:
   size: 20Gi

@@ -225,8 +225,7 @@ spec:
             # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
             - name: MULTIRAFT_TLS_NAMES
               value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local,multiraft-nodes,multiraft-nodes.$(NAMESPACE),multiraft-nodes.$(NAMESPACE).svc,multiraft-nodes.$(NAMESPACE).svc.cluster.local,*.multiraft-nodes.$(NAMESPACE),*.multiraft-nodes.$(NAMESPACE).svc,*.multiraft-nodes.$(NAMESPACE).svc.cluster.local
-            # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
-            # one worker per core of its machine.
+            # Without it, a pod that has no CPU limit starts one worker per core of its machine.
             - name: MULTIRAFT_WORKERS
               value: "2"
           ports:

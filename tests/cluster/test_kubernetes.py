@@ -309,7 +309,6 @@ def test_Upgrade_ThatWouldDropNodesOrChangeWhatIsFixed_ChangesNothing(site):
     notes = site.helm("install", CHART, values=values)
     assert "NO BACKUP" in notes and "NO ALERTS" in notes
     for setting, said in (("replicas=3,scaleDownFrom=4", "then set scaleDownFrom=6"),
-                          ("workers=2", "set workers=4"),
                           ("storage.size=20Gi", "set storage.size=1Ti"),
                           ("storage.className=", 'storage.className="local"')):
         assert said in site.helm("upgrade", CHART, f"--set={setting}", values=values, status=1)
@@ -348,7 +347,7 @@ def test_Template_ThatWouldDropNodesOrChangeWhatIsFixed_IsRefusedByTheApiServer(
         return site.refusal("apply", "--filename=-", stdin=manifest(**changes))
 
     site.apply(manifest())
-    assert "set workers=2" in refusal(workers=4)
+    site.apply(manifest(workers=4))
     assert "image.repository has its default" in refusal(image={"repository": "multiraft"})
     # All pods may stop, and the cluster then still has its size.
     site.kubectl("scale", "statefulset/multiraft", "--replicas=0")
@@ -372,8 +371,6 @@ def test_EnlargedVolumes_AreFollowedByTheTemplate_WhileThePodsKeepRunning(site):
     assert "Set storage.size=40Gi" in site.helm("upgrade", CHART, status=1)
     assert command in site.helm("upgrade", CHART, "--set=storage.size=40Gi", status=1)
     site.kubectl(*command.split())
-    assert "set workers=2" in site.helm("upgrade", CHART, "--set=storage.size=40Gi,workers=1",
-                                        status=1)
     site.helm("upgrade", CHART, "--set=storage.size=40Gi")
     site.wait_for_controller()
     assert site.pod_ids() == before

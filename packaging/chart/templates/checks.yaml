@@ -139,9 +139,6 @@ are stopped by guards.yaml instead.
   {{- if and (lt (int $.Values.replicas) $size) (not $isConfirmed) }}
     {{- fail (printf "the cluster has %d nodes, and replicas=%d would stop some that may have data. Set replicas=%d, or run `multiraftctl node remove` for the ids above %d and then set scaleDownFrom=%d" $size (int $.Values.replicas) $size (int $.Values.replicas) $size) }}
   {{- end }}
-  {{- if and $variables.MULTIRAFT_WORKERS (ne (int $variables.MULTIRAFT_WORKERS) (int $.Values.workers)) }}
-    {{- fail (printf "the number of workers is fixed once a volume has been initialized; set workers=%s" $variables.MULTIRAFT_WORKERS) }}
-  {{- end }}
 {{- end }}
 {{- $orphan := printf "`kubectl --namespace %s delete statefulset multiraft --cascade=orphan`, which leaves the pods running" .Release.Namespace }}
 {{- with $set.spec }}

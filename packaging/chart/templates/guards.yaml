@@ -42,8 +42,6 @@ spec:
       expression: int(variables.old.env.filter(e, e.name == 'CLUSTER_SIZE')[0].value)
     - name: newSize
       expression: int(variables.new.env.filter(e, e.name == 'CLUSTER_SIZE')[0].value)
-    - name: oldWorkers
-      expression: variables.old.env.filter(e, e.name == 'MULTIRAFT_WORKERS').map(e, e.value)
     - name: stopsNodes
       expression: >-
         variables.newSize < variables.oldSize || (object.spec.replicas != oldObject.spec.replicas
@@ -58,12 +56,6 @@ spec:
         + 'that may have data. Keep replicas=' + string(variables.oldSize) + ', or run `multiraftctl '
         + 'node remove` for those nodes and then set scaleDownGeneration='
         + string(oldObject.metadata.generation)
-    - expression: >-
-        size(variables.oldWorkers) == 0 || variables.oldWorkers
-        == variables.new.env.filter(e, e.name == 'MULTIRAFT_WORKERS').map(e, e.value)
-      messageExpression: >-
-        'the number of workers is fixed once a volume has been initialized; set workers='
-        + string(variables.oldWorkers[0])
     - expression: >-
         variables.old.image.startsWith('multiraft:') || !variables.new.image.startsWith('multiraft:')
       message: image.repository has its default, unlike the image that the cluster runs; use your values file

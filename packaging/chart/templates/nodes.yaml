@@ -160,8 +160,7 @@ spec:
             # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
             - name: MULTIRAFT_TLS_NAMES
               value: {{ include "multiraft.certificateNames" . }}
-            # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
-            # one worker per core of its machine.
+            # Without it, a pod that has no CPU limit starts one worker per core of its machine.
             - name: MULTIRAFT_WORKERS
               value: "{{ int .Values.workers }}"
             {{- range $name, $value := .Values.settings }}
