@@ -549,6 +549,8 @@ Result<std::unique_ptr<NodeHost>> NodeHost::start(HostOptions options, env::Envi
   std::vector<uint64_t> merged;
   // Until the upgrade is final, the earlier release must be able to continue with these logs.
   if (logs && *logs > 1 && has_feature(options.identity.cluster_version, Feature::kSharedLog)) {
+    listener.log(raft::LogLevel::kInfo,
+                 "merging the logs of " + std::to_string(*logs) + " workers");
     if (auto done = merge_logs(env, options.state_dir, *logs, options.log_segment_bytes)) {
       merged = std::move(*done);
     } else {

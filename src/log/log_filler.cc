@@ -48,20 +48,23 @@ LogFiller::Extent LogFiller::extent_of(const GroupLog& group) {
           group.announced_install() != nullptr};
 }
 
-Status LogFiller::sync() {
-  const auto extents = [this] {
-    std::map<GroupId, Extent> all;
-    if (!log_) return all;
-    for (const GroupId id : log_->groups()) all[id] = extent_of(*log_->group(id));
-    return all;
-  };
-  const std::map<GroupId, Extent> staged = extents();
+Status LogFiller::open() {
   log_.reset();
   staged_bytes_ = 0;
   // Whatever an open() finds, it makes durable.
   auto opened = Log::open(options_, env_, owner_, nullptr);
-  if (!opened) return opened.status();
-  log_ = std::move(*opened);
+  if (opened) log_ = std::move(*opened);
+  return opened.status();
+}
+
+Status LogFiller::sync() {
+  const auto extents = [this] {
+    std::map<GroupId, Extent> all;
+    for (const GroupId id : log_->groups()) all[id] = extent_of(*log_->group(id));
+    return all;
+  };
+  const std::map<GroupId, Extent> staged = extents();
+  MR_RETURN_IF_ERROR(open());
   if (extents() == staged) return Status::ok();
   return {StatusCode::kIoError,
           options_.directory + " could not be written: the disk is full, or it fails"};

@@ -18,7 +18,8 @@ class LogFiller {
   LogFiller(env::Environment& env, env::Executor& owner, std::string directory,
             uint64_t segment_bytes);
 
-  Status open() { return sync(); }
+  /// Opens the log, which may exist already.
+  Status open();
   /// Valid until the next call of append() or sync().
   Log& log() { return *log_; }
   /// Adds everything of a group but its entries. `announced` may be null.

@@ -51,8 +51,12 @@ TEST_F(BootTableTest, NextBoot_WithAllThatWasTold_IsWelcome) {
 TEST_F(BootTableTest, NextBoot_WithLessThanWasTold_IsOlder) {
   EXPECT_EQ(verdict(table, hello(6, 60, {10, 24})), StatusCode::kStateRollback);
   EXPECT_EQ(verdict(table, hello(6, 60, {9, 25})), StatusCode::kStateRollback);
-  EXPECT_EQ(verdict(table, hello(6, 60, {10})), StatusCode::kStateRollback);
+  EXPECT_EQ(verdict(table, hello(6, 60, {9})), StatusCode::kStateRollback);
   EXPECT_EQ(verdict(table, hello(6, 60, {})), StatusCode::kStateRollback);
+}
+
+TEST_F(BootTableTest, NextBoot_WithMergedLogs_IsJudgedByTheFirst) {
+  EXPECT_EQ(verdict(table, hello(6, 60, {10})), StatusCode::kOk);
 }
 
 TEST_F(BootTableTest, EarlierOrRepeatedBoot_IsOlderWhateverItHas) {

@@ -27,7 +27,6 @@ class LogMerge {
     // An earlier attempt may have left copies, and their originals may have changed since.
     for (const GroupId group : first_.log().groups()) {
       if (worker_of_group(group, logs_) == 0) continue;
-      MR_COVERAGE("merge of logs repeated");
       MR_RETURN_IF_ERROR(first_.log().remove_group(group, nullptr));
     }
     MR_RETURN_IF_ERROR(first_.sync());
@@ -94,6 +93,7 @@ Result<std::vector<uint64_t>> merge_logs(env::Environment& env, const std::strin
       [&] { sequences = LogMerge(env, *owner, state_dir, logs, segment_bytes).copy_all(); });
   if (!sequences) return sequences;
   MR_RETURN_IF_ERROR(record_merged_logs(env.file_system(), state_dir));
+  MR_COVERAGE("logs of the workers merged");
   return sequences;
 }
 

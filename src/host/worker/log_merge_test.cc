@@ -120,8 +120,8 @@ TEST_F(LogMergeTest, PowerLoss_AtEveryOperation_LosesNothing_AndTheNextStartFini
 }
 
 TEST_F(LogMergeTest, GroupThatWasRemovedAfterAFailedMerge_DoesNotComeBack) {
-  const GroupId stale(100);
-  ASSERT_NE(worker_of_group(stale, kLogs), 0U);
+  GroupId stale(100);
+  while (worker_of_group(stale, kLogs) == 0) ++stale.value;
   {
     log::LogFiller first = open(0);
     ASSERT_TRUE(first.create(stale, ReplicaId::make(NodeId(1), 1), {}, {}, nullptr));
@@ -137,9 +137,9 @@ TEST_F(LogMergeTest, DiskWithoutRoomForTheCopies_KeepsAllLogs) {
   EXPECT_EQ(contents(), before_);
 }
 
-TEST_F(LogMergeTest, DamagedNumberOfLogs_DeletesNone) {
+TEST_F(LogMergeTest, DamagedNumberOfLogs_IsRefused_AndDeletesNone) {
   ASSERT_TRUE(env_.disk().write_file_atomically("state/log/workers", "1\n"));
-  (void)log_count(env_.disk(), "state");
+  EXPECT_EQ(log_count(env_.disk(), "state").status().code(), StatusCode::kCorruption);
   EXPECT_TRUE(*env_.disk().exists("state/log/2"));
 }
 

@@ -95,6 +95,14 @@ Result<uint32_t> log_count(env::FileSystem& fs, const std::string& state_dir) {
     Result<uint32_t> stored = stored_log_count(fs, state_dir);
     if (!stored) return with_repair_advice(stored.status());
     MR_RETURN_IF_ERROR(delete_merged_logs(fs, state_dir));
+    // Other nodes would take a damaged number for a merge, and miss the votes that it hides.
+    const std::string next = log_directory_of(state_dir, *stored);
+    const Result<bool> has_next = has_segment(fs, next);
+    if (!has_next) return has_next.status();
+    if (*has_next) {
+      return with_repair_advice(with_copy_advice(
+          {StatusCode::kCorruption, count_path(state_dir) + ": the number leaves out " + next}));
+    }
     return stored;
   }
   MR_RETURN_IF_ERROR(fs.write_file_atomically(count_path(state_dir), "1\n"));

@@ -70,6 +70,11 @@ constexpr const char* kRequiredPoints[] = {
     "log cut because the worker keeps too much",
     "sim: logs fill while a node is down",
     "sim: entries read back from the disk",
+    // Workers and their threads.
+    "workers spread over more threads",
+    "workers gather on fewer threads",
+    "carrier has moved before the flush",
+    "logs of the workers merged",
     // Nodes that come and go.
     "meta: a node says that it has moved",
     "meta: wiped node registers again",

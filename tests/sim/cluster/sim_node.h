@@ -26,7 +26,7 @@ struct NodeSettings {
   uint16_t port = kRaftPort;
   uint32_t first_version_max = 0;  ///< Unless it is 0, the first process is an older binary.
   uint32_t workers = 1;
-  uint32_t workers_max = 0;         ///< Unless it is 0, each restart chooses `workers` anew.
+  uint32_t workers_max = 0;         ///< Unless it is 0, each restart chooses `workers` again.
   bool has_log_per_worker = false;  ///< A new directory is created like one of release 0.5.0.
   bool varies_thread_load = false;  ///< So that the workers keep changing their threads.
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
