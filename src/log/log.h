@@ -52,6 +52,8 @@ struct LogOptions {
   /// Memory for the newest entries of all groups. Older entries, for lagging members and slow state
   /// machines, are read from the disk.
   uint64_t cache_bytes = limits::kLogCacheBytes;
+  /// Multiplies the simultaneous reads of old entries, and how much is copied between two syncs.
+  uint32_t concurrency = 1;
   WriterKind writer = WriterKind::kAuto;
   /// How much of the newest log open() reads and verifies completely. For older segments it reads
   /// only the footers; they are verified later in the background, and damage found then is fatal.

@@ -9,8 +9,8 @@
 namespace multiraft::log {
 namespace {
 
-/// Two for entries that a replica waits for, one for copies.
-constexpr size_t kReadThreads = 3;
+/// For entries that replicas wait for. A disk serves two almost as fast as one.
+constexpr size_t kOldReadsMax = 2;
 
 std::string parent_of(const std::string& path) {
   const size_t end = path.find_last_not_of('/');
@@ -166,10 +166,12 @@ void LogImpl::assemble(const RecoveredLog& found, std::unique_ptr<SegmentMaker> 
                        std::unique_ptr<JobWriter> writer) {
   const auto failed = [this](const Status& why) { fail(why); };
   last_activity_ = env_.clock().now();
+  const size_t reads_max = kOldReadsMax * options_.concurrency;
+  // One more thread reads for copies.
   readers_ =
-      std::make_unique<env::BlockingPool>(env_, options_.thread_name + "-read", kReadThreads);
+      std::make_unique<env::BlockingPool>(env_, options_.thread_name + "-read", reads_max + 1);
   old_entries_ = std::make_unique<OldEntries>(
-      *readers_, env_.clock(), owner_,
+      *readers_, reads_max, env_.clock(), owner_,
       OldEntries::Callbacks{.find = [this](GroupId id) { return find_group(groups_, id); },
                             .ready =
                                 [this](GroupId id) {
@@ -187,8 +189,7 @@ void LogImpl::assemble(const RecoveredLog& found, std::unique_ptr<SegmentMaker> 
                                             context_.segments, *supply_, *pipeline_);
   if (opened_.writer == WriterKind::kUring) records_->copy_large_payloads();
   collector_ = std::make_unique<SegmentCollector>(
-      options_.segments_kept, options_.segment_bytes, owner_, *readers_, groups_, context_.segments,
-      *records_, *pipeline_, copies_,
+      options_, owner_, *readers_, groups_, context_.segments, *records_, *pipeline_, copies_,
       SegmentCollector::Callbacks{.flush = [this] { flush(); }, .failed = failed});
 }
 

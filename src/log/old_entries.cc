@@ -9,8 +9,6 @@
 namespace multiraft::log {
 namespace {
 
-/// Reads at a time. A disk serves two almost as fast as one, and the pool has other work.
-constexpr size_t kReadsMax = 2;
 /// The approximate size of one read; a single large entry may exceed it.
 constexpr size_t kOldReadBytesMax = limits::kMiB;
 /// Limit for entries that nobody has fetched. Normally they are fetched at once; what stays longer
@@ -19,9 +17,13 @@ constexpr uint64_t kKeptBytesMax = 16 * limits::kMiB;
 
 }  // namespace
 
-OldEntries::OldEntries(env::BlockingPool& pool, env::Clock& clock, env::Executor& owner,
-                       Callbacks callbacks)
-    : pool_(pool), clock_(clock), owner_(owner), callbacks_(std::move(callbacks)) {}
+OldEntries::OldEntries(env::BlockingPool& pool, size_t reads_max, env::Clock& clock,
+                       env::Executor& owner, Callbacks callbacks)
+    : pool_(pool),
+      reads_max_(reads_max),
+      clock_(clock),
+      owner_(owner),
+      callbacks_(std::move(callbacks)) {}
 
 size_t OldEntries::take(const GroupState& group, LogIndex low, LogIndex high,
                         std::vector<raft::Entry>& entries) {
@@ -50,7 +52,7 @@ void OldEntries::request(GroupId group, LogIndex low, LogIndex high, size_t byte
 }
 
 void OldEntries::start_next() {
-  while (!failed_ && !waiting_.empty() && under_way_.size() < kReadsMax) {
+  while (!failed_ && !waiting_.empty() && under_way_.size() < reads_max_) {
     const Request request = waiting_.front();
     waiting_.pop_front();
     const GroupState* group = callbacks_.find(request.key.first);

@@ -38,7 +38,8 @@ class OldEntries {
     std::function<void(const Status&)> failed;
   };
 
-  OldEntries(env::BlockingPool& pool, env::Clock& clock, env::Executor& owner, Callbacks callbacks);
+  OldEntries(env::BlockingPool& pool, size_t reads_max, env::Clock& clock, env::Executor& owner,
+             Callbacks callbacks);
   OldEntries(const OldEntries&) = delete;
   OldEntries& operator=(const OldEntries&) = delete;
 
@@ -82,6 +83,7 @@ class OldEntries {
   Windows::iterator drop(Windows::iterator window);
 
   env::BlockingPool& pool_;
+  const size_t reads_max_;
   env::Clock& clock_;
   env::Executor& owner_;
   const Callbacks callbacks_;

@@ -47,13 +47,13 @@ struct SegmentCollector::Step {
   }
 };
 
-SegmentCollector::SegmentCollector(uint32_t segments_kept, uint64_t segment_bytes,
-                                   env::Executor& owner, env::BlockingPool& readers,
-                                   const GroupMap& groups, SegmentTable& segments,
-                                   RecordWriter& records, WritePipeline& pipeline, Copies& copies,
-                                   Callbacks callbacks)
-    : segments_kept_(segments_kept),
-      segment_bytes_(segment_bytes),
+SegmentCollector::SegmentCollector(const LogOptions& options, env::Executor& owner,
+                                   env::BlockingPool& readers, const GroupMap& groups,
+                                   SegmentTable& segments, RecordWriter& records,
+                                   WritePipeline& pipeline, Copies& copies, Callbacks callbacks)
+    : concurrency_(options.concurrency),
+      segments_kept_(options.segments_kept),
+      segment_bytes_(options.segment_bytes),
       owner_(owner),
       readers_(readers),
       groups_(groups),
@@ -97,8 +97,8 @@ bool SegmentCollector::worth_emptying(uint64_t id) const {
 void SegmentCollector::next_step() {
   Collection& collection = *collection_;
   auto step = std::make_shared<Step>();
-  while (collection.next < collection.groups.size() && step->bytes < kStepBytes &&
-         step->to_read < kCollectorReadsMax && !lifetime_.ended()) {
+  while (collection.next < collection.groups.size() && step->bytes < kStepBytes * concurrency_ &&
+         step->to_read < kCollectorReadsMax * concurrency_ && !lifetime_.ended()) {
     GroupState* group = find_group(groups_, collection.groups[collection.next]);
     if (group && plan(*group, *step)) continue;
     ++collection.next;

@@ -37,10 +37,9 @@ class SegmentCollector {
   };
 
   /// Copies nothing until the log has more than `segments_kept` segments, or half of its limit.
-  SegmentCollector(uint32_t segments_kept, uint64_t segment_bytes, env::Executor& owner,
-                   env::BlockingPool& readers, const GroupMap& groups, SegmentTable& segments,
-                   RecordWriter& records, WritePipeline& pipeline, Copies& copies,
-                   Callbacks callbacks);
+  SegmentCollector(const LogOptions& options, env::Executor& owner, env::BlockingPool& readers,
+                   const GroupMap& groups, SegmentTable& segments, RecordWriter& records,
+                   WritePipeline& pipeline, Copies& copies, Callbacks callbacks);
 
   /// To be called when some data may no longer be needed. Starts to copy the rest of the oldest
   /// segment if that is worthwhile.
@@ -69,6 +68,7 @@ class SegmentCollector {
   uint64_t copy(GroupState& group, std::span<const raft::Entry> entries);
   void on_copy_durable();
 
+  const uint32_t concurrency_;
   const uint32_t segments_kept_;
   const uint64_t segment_bytes_;
   env::Executor& owner_;

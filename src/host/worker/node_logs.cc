@@ -1,10 +1,17 @@
 #include "host/worker/node_logs.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "host/worker/worker_count.h"
 
 namespace multiraft::host {
+namespace {
+
+/// Eight reads of a MiB at a time use up the bandwidth of a disk.
+constexpr uint32_t kLogConcurrencyMax = 4;
+
+}  // namespace
 
 Status NodeLogs::open(env::SharedThreads& threads) {
   logs_.resize(options_.logs);
@@ -33,6 +40,7 @@ void NodeLogs::open_log(uint32_t index) {
   options.segments_kept = options_.log_segments_kept * sharers;
   options.spares_max = options_.log_spares_max * sharers;
   options.cache_bytes = options_.worker_log_cache_bytes() * sharers;
+  options.concurrency = std::min(sharers, kLogConcurrencyMax);
   options.thread_name = "log-" + std::to_string(index);
   Opened& opened = logs_[index];
   auto log = log::Log::open(options, env_, *opened.owner, [this](const Status& status) {
