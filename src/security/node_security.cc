@@ -227,10 +227,9 @@ class WatchedDirectory::PortEnvironment final : public env::Environment, private
   Status explain(const env::Address& address, const Status& failure) {
     const bool is_plain = failure.code() == StatusCode::kUnsupported;
     if (!is_plain && failure.code() != StatusCode::kInvalidArgument) return failure;
-    const std::string why = is_plain
-                                ? "it does not speak TLS; beside nodes without -security_dir use "
-                                  "-security_mode=permissive"
-                                : failure.message();
+    constexpr const char* kPlain =
+        "it does not speak TLS; beside nodes without -security_dir use -security_mode=permissive";
+    const std::string why = is_plain ? kPlain : failure.message();
     security_.failed_.report(port_name(), address.to_string(), why);
     return {StatusCode::kInvalidArgument, "the node at " + address.to_string() + ": " + why};
   }

@@ -134,6 +134,8 @@ void EventLoop::sleep() {
     if (!woken_.members.empty()) return;
     sleeping_ = true;
   }
+  // The last round may have fetched the event of the final wake().
+  if (all_.cores_alive.load(std::memory_order_acquire) == 0) return;
   const MonotonicTime deadline = std::ranges::min(timers_);
   awake_.store(2 * awake_ns(monotonic_now()), std::memory_order_relaxed);
   round_due_ns_.store(deadline.ns, std::memory_order_relaxed);
