@@ -21,7 +21,7 @@ HostOptions with_workers(uint32_t workers) {
   return options;
 }
 
-/// Its worker is not the carrier of node 1 or 2.
+/// Its worker is not the carrier.
 GroupId passenger_group() {
   GroupId group(1);
   while (worker_of_group(group, kWorkers) != 3) ++group.value;
@@ -42,6 +42,7 @@ TEST(SharedThreads, NumberOfWorkers_CanChangeAtEveryStart) {
 
 TEST(SharedThreads, Passenger_LearnsAtOnceThatItsForwardedWriteIsLost) {
   SimHosts s(1, with_workers(kWorkers), passenger_group());
+  s.pass(SimHosts::kElectionNs);
   ASSERT_TRUE(s.put(1, "key", "first"));
   ASSERT_EQ(s.stats(1).worker_threads, 1U);
   s.machine(0).freeze(true);
@@ -53,15 +54,17 @@ TEST(SharedThreads, Passenger_LearnsAtOnceThatItsForwardedWriteIsLost) {
   s.machine(0).freeze(false);
 }
 
-TEST(SharedThreads, StuckCarrier_DoesNotHoldUpItsPassengers) {
+// It carries the messages of its own node, and reads those that the other nodes' carriers send.
+TEST(SharedThreads, StuckCarrier_SoonHoldsUpNoOtherWorker) {
   SimHosts s(1, with_workers(kWorkers), passenger_group());
-  ASSERT_TRUE(s.put(0, "key", "first"));
-  s.machine(0).set_paused("worker-1", true);
-  const env::MonotonicTime began = s.now();
-  EXPECT_TRUE(s.put(0, "key", "second"));
-  EXPECT_LT(s.now() - began, SimHosts::kElectionNs / 2);
-  s.pass(2 * SimHosts::kHeartbeatNs);
-  s.machine(0).set_paused("worker-1", false);
+  s.pass(SimHosts::kElectionNs);
+  ASSERT_TRUE(s.put(1, "key", "first"));
+  s.set_paused(0, true);
+  s.pass(4 * SimHosts::kHeartbeatNs);
+  const SimHosts::Write write = s.start_write(1, kv::encode_put("key", "second"));
+  ASSERT_TRUE(s.until([&] { return write->has_value(); }, SimHosts::kHeartbeatNs));
+  EXPECT_TRUE((*write)->status);
+  s.set_paused(0, false);
   EXPECT_EQ(s.stats(0).worker_threads, kWorkers);
   s.pass(3 * env::kSecond);
   EXPECT_EQ(s.stats(0).worker_threads, 1U);

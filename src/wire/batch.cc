@@ -131,7 +131,7 @@ void BatchEncoder::add(const Response& response) {
 }
 
 void BatchEncoder::add(const Pulse& pulse) {
-  const PulseRecord record{kPulseRecord, pulse.epoch};
+  const PulseRecord record{kPulseRecord | uint64_t{pulse.threads} << 8, pulse.epoch};
   std::memcpy(grow(sizeof record), &record, sizeof record);
   ++records_;
 }

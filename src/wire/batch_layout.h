@@ -76,7 +76,7 @@ struct DurableRecord {
 static_assert(sizeof(DurableRecord) == 16 &&
               std::has_unique_object_representations_v<DurableRecord>);
 struct PulseRecord {
-  uint64_t record;  ///< The kind, and seven bytes that are 0.
+  uint64_t record;  ///< The kind, the number of threads, and six bytes that are 0.
   uint64_t epoch;
 };
 static_assert(sizeof(MessageRecord) == 80 && sizeof(EntryHead) == 24 &&

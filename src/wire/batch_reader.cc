@@ -177,9 +177,9 @@ BatchReader::Item BatchReader::read_pulse() {
   PulseRecord record;
   if (remaining() < sizeof record) return malformed("a truncated pulse");
   std::memcpy(&record, here(), sizeof record);
-  if (record.record != kPulseRecord) return malformed("a reserved byte that is not 0");
+  if (record.record >> 16 != 0) return malformed("a reserved byte that is not 0");
   position_ += sizeof record;
-  pulse_.epoch = record.epoch;
+  pulse_ = {record.epoch, static_cast<uint8_t>(record.record >> 8)};
   return Item::kPulse;
 }
 

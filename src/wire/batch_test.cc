@@ -457,12 +457,13 @@ TEST(BatchDeathTest, LocalMessage_Encoded_IsAProgrammersError) {
 
 TEST(Pulse, Encoded_HasTheDocumentedBytes_AndDamageIsRefused) {
   BatchEncoder encoder;
-  encoder.add(Pulse{0x0201});
+  encoder.add(Pulse{0x0201, 3});
   std::string payload = joined(encoder.finish()).substr(kFrameHeaderBytes);
-  EXPECT_EQ(payload, std::string("\5\0\0\0\0\0\0\0\1\2\0\0\0\0\0\0", 16));
+  EXPECT_EQ(payload, std::string("\5\3\0\0\0\0\0\0\1\2\0\0\0\0\0\0", 16));
   BatchReader reader(SharedBytes::copy_of(payload));
   ASSERT_EQ(reader.next(), BatchReader::Item::kPulse);
   EXPECT_EQ(reader.pulse().epoch, 0x0201u);
+  EXPECT_EQ(reader.pulse().threads, 3);
   std::vector<Record> records;
   EXPECT_FALSE(decode_all(SharedBytes::copy_of(payload.substr(0, 15)), records).is_ok());
   payload[7] = 1;

@@ -58,6 +58,8 @@ struct Durable {
 /// The heartbeat of a whole node: all its workers run, and their logs complete writes.
 struct Pulse {
   uint64_t epoch = 0;  ///< Changes when groups that hibernate must wake, as after a restart.
+  /// Over how many threads the sender has spread its workers. 0: unknown.
+  uint8_t threads = 0;
 };
 
 /// The first frame of a snapshot stream.

@@ -194,7 +194,7 @@ def nodes_unreachable(site: Site) -> None:
 @state()
 def worker_stalled(site: Site) -> None:
     # Reports pass through the first worker, so health can name only a stall of another one.
-    site.start("-workers=2")
+    site.start("-workers=2", "-log_writer=pwrite")
     site.stack.enter_context(stalled_worker(site.tested, 1))
 
 
@@ -335,7 +335,7 @@ def few_voters(site: Site) -> None:
 @state()
 def replication_unknown(site: Site) -> None:
     # Node 2 cannot hand these groups over, and sends no reports while its first worker is stalled.
-    site.start("-workers=2", "-gone_s=600")
+    site.start("-workers=2", "-log_writer=pwrite", "-gone_s=600")
     for group in range(7, 11):
         site.create_group([2], group)
     site.stack.enter_context(stalled_worker(site.second))

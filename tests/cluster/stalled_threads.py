@@ -49,7 +49,9 @@ def stalled_thread(node: Node, name: str, idle_calls: set[int] = POLLS) -> Itera
     def is_stopped_while_idle() -> bool:
         ptrace(INTERRUPT)
         os.waitpid(thread, ANY_THREAD)
-        if int((task / "syscall").read_text().split()[0]) in idle_calls:
+        call, *arguments = (task / "syscall").read_text().split()
+        # A loop also polls without a timeout in the middle of a worker's round.
+        if int(call) in idle_calls and (int(call) not in POLLS or arguments[3] != "0x0"):
             return True
         ptrace(RESUME)
         return False

@@ -18,7 +18,8 @@ def writes(connection: http.client.HTTPConnection) -> bool:
 
 @pytest.mark.smoke
 def test_Workers_LeaveAThreadThatIsStuck_AndGatherAgain(new_cluster):
-    node = new_cluster(flags=["-workers=4"]).add(1).start().wait_ready()
+    # With io_uring, a write that the stopped thread has submitted would not complete.
+    node = new_cluster(flags=["-workers=4", "-log_writer=pwrite"]).add(1).start().wait_ready()
     # The group belongs to the last worker, and the workers get the connections in turn.
     assert node.ask("POST", "/v1/groups", {"id": 2, "members": [1]}).status == 201
     node.write(2, "key", "value")

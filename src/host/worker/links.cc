@@ -1,5 +1,6 @@
 #include "host/worker/links.h"
 
+#include <algorithm>
 #include <bit>
 #include <utility>
 
@@ -18,19 +19,18 @@ transport::WorkerTransport& Links::transport() { return node_.transport->worker(
 
 Links& Links::links_of(uint32_t worker) { return node_.workers[worker]->links(); }
 
-/// The messages arrive at the worker with the carrier's number. So nodes choose differently, or a
-/// busy node would get the messages of all calm ones on its first thread.
-Links& Links::carrier() {
-  const uint32_t threads = node_.threads_in_use.load(std::memory_order_relaxed);
-  const uint32_t first = worker_ % threads;
-  const uint32_t neighbours = (node_.options.workers - first + threads - 1) / threads;
-  return links_of(first +
-                  threads * static_cast<uint32_t>(node_.options.identity.node.value % neighbours));
+/// The worker with the carrier's number reads the messages at the other node. If that node has
+/// spread its workers, or has fallen silent, that one may be busy or stuck while the others are
+/// not.
+Links& Links::carrier(NodeId to) {
+  const uint32_t there = peers_.threads_of(to);
+  if (there == 0) return *this;
+  return links_of(worker_ % std::max(there, node_.threads_in_use.load(std::memory_order_relaxed)));
 }
 
 template <class Use>
 auto Links::via_carrier(NodeId to, Use use) {
-  Links& other = carrier();
+  Links& other = carrier(to);
   if (&other == this) return use(*this);
   if (alone_until_.ns != 0 && node_.env.clock().now() >= alone_until_) alone_until_ = {};
   bool is_congested = transport().is_congested(to);
@@ -70,7 +70,7 @@ Result<RequestTable::Route> Links::send(NodeId to, wire::Request request) {
 
 bool Links::take_back(NodeId to, uint64_t request_id) {
   if (transport().take_back(to, request_id)) return true;
-  Links& other = carrier();
+  Links& other = carrier(to);
   const env::Visit visit(other.executor_, env::Visit::IfNeighbour());
   return visit && other.transport().take_back(to, request_id);
 }

@@ -9,6 +9,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "host/replica/request_table.h"
+#include "nodes/liveness/pulse_watch.h"
 #include "transport/transport.h"
 
 namespace multiraft::host {
@@ -19,8 +20,8 @@ struct SharedParts;
 /// those of transport::WorkerTransport. Messages may overtake each other when the carrier changes.
 class Links {
  public:
-  Links(uint32_t worker, env::Executor& executor, SharedParts& node)
-      : worker_(worker), executor_(executor), node_(node) {}
+  Links(uint32_t worker, env::Executor& executor, SharedParts& node, const nodes::PulseWatch& peers)
+      : worker_(worker), executor_(executor), node_(node), peers_(peers) {}
 
   bool send(NodeId to, const wire::GroupMessage& message);
   bool send(const transport::Process& to, wire::Response response);
@@ -36,7 +37,7 @@ class Links {
  private:
   transport::WorkerTransport& transport();
   Links& links_of(uint32_t worker);
-  Links& carrier();
+  Links& carrier(NodeId to);
   /// Returns use(links), which runs on the executor of the Links that it gets.
   template <class Use>
   auto via_carrier(NodeId to, Use use);
@@ -44,6 +45,7 @@ class Links {
   const uint32_t worker_;
   env::Executor& executor_;
   SharedParts& node_;
+  const nodes::PulseWatch& peers_;
   uint64_t carriers_to_flush_ = 0;  ///< A bit for each worker.
   /// The worker uses its own connections until then, because one was not enough for all.
   env::MonotonicTime alone_until_;

@@ -336,8 +336,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   log::Log* log_ = nullptr;  ///< Null before open().
   LogDisk disk_;
   LogTrimmer log_trimmer_;
-  Links links_;
   nodes::PulseWatch liveness_;  ///< Must outlive the replicas.
+  Links links_;
   ReplicaTable replicas_;
   FormerStates former_states_;
   CampaignQueue campaigns_;

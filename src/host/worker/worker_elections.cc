@@ -20,8 +20,9 @@ void Worker::exchange_pulses() {
   const env::MonotonicTime well_at = board.all_well_at();
   is_falling_silent_ = now() - std::max(well_at, punctual_since_) >= options().election_ns &&
                        now() - well_at < 3 * options().election_ns;
-  if (index_ == 0) {
-    if (const auto pulse = board.next_pulse()) node_.transport->worker(0).send_to_all(*pulse);
+  if (auto pulse = index_ == 0 ? board.next_pulse() : std::nullopt) {
+    pulse->threads = static_cast<uint8_t>(node_.threads_in_use.load(std::memory_order_relaxed));
+    node_.transport->worker(0).send_to_all(*pulse);
   }
   const nodes::PulseWatch::Changes changes = liveness_.tick(board.heard());
   for (const NodeId node : changes.silent) {

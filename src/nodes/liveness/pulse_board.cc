@@ -40,6 +40,7 @@ void PulseBoard::received(NodeId from, const wire::Pulse& pulse) {
   const MutexLock lock(mutex_);
   HeardPulses& heard = heard_[from];
   heard.epoch = pulse.epoch;
+  heard.threads = pulse.threads;
   ++heard.count;
 }
 

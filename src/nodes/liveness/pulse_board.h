@@ -18,6 +18,7 @@ namespace multiraft::nodes {
 struct HeardPulses {
   uint64_t epoch = 0;  ///< Of the last pulse.
   uint64_t count = 0;
+  uint8_t threads = 0;  ///< Of the last pulse.
 };
 
 /// Where the workers of a node meet: one of them sends and receives the pulses for all. Any thread.

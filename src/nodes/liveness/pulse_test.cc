@@ -94,5 +94,20 @@ TEST_F(PulseGrace, QuickRestart_LeavesNoGrace) {
   EXPECT_EQ(grace(), 0U);
 }
 
+TEST(PulseWatch, ThreadsOfANode_AreUnknownWhileAndAfterItsPulsesAreLate) {
+  PulseWatch watch(10);
+  EXPECT_EQ(watch.threads_of(kOther), 0U);
+  uint64_t count = 0;
+  const auto pulse = [&] { watch.tick({{kOther, {1, ++count, 2}}}); };
+  pulse();
+  EXPECT_EQ(watch.threads_of(kOther), 2U);
+  for (int i = 0; i < 2; ++i) watch.tick({{kOther, {1, count, 2}}});
+  EXPECT_EQ(watch.threads_of(kOther), 0U);
+  pulse();
+  EXPECT_EQ(watch.threads_of(kOther), 0U);
+  for (int i = 0; i < 100; ++i) pulse();
+  EXPECT_EQ(watch.threads_of(kOther), 2U);
+}
+
 }  // namespace
 }  // namespace multiraft::nodes

@@ -71,4 +71,11 @@ uint32_t PulseWatch::grace_ticks(NodeId node) const {
   return found == peers_.end() || has_failed(found->second) ? 0 : found->second.grace_ticks;
 }
 
+uint32_t PulseWatch::threads_of(NodeId node) const {
+  const auto found = peers_.find(node);
+  if (found == peers_.end()) return 0;
+  const Peer& peer = found->second;
+  return peer.silent_ticks >= kLateTicksMin || peer.grace_ticks > 0 ? 0 : peer.heard.threads;
+}
+
 }  // namespace multiraft::nodes

@@ -32,6 +32,9 @@ class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
   void disconnected(NodeId node);
   uint32_t silent_ticks(NodeId node) const override;
   uint32_t grace_ticks(NodeId node) const override;
+  /// The threads that the node uses. 0 if that is unknown, or if its pulses have recently been
+  /// late.
+  uint32_t threads_of(NodeId node) const;
 
  private:
   struct Peer {

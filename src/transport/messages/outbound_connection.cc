@@ -100,8 +100,12 @@ void OutboundConnection::write_next() {
 
 /// An earlier release would record it for a log with this worker's number, and later miss that log.
 bool OutboundConnection::may_announce_durable() const {
-  return worker_ == 0 || context_->options.recovered.size() != 1 ||
-         has_feature(contact_.announced_version(), Feature::kSharedLog);
+  return worker_ == 0 || context_->options.recovered.size() != 1 || knows_shared_logs();
+}
+
+bool OutboundConnection::knows_shared_logs() const {
+  // Before the handshake, the node may be returning with an earlier release.
+  return state_ == State::kReady && has_feature(contact_.announced_version(), Feature::kSharedLog);
 }
 
 void OutboundConnection::written(const Status& status) {

@@ -51,6 +51,8 @@ class OutboundConnection final : public FrameReader::Handler,
   void connect_if_idle() {
     if (state_ == State::kIdle) connect();
   }
+  /// True if the node's release has Feature::kSharedLog.
+  bool knows_shared_logs() const;
   bool is_congested() const { return state_ == State::kReady && queue_.has_full_batch(); }
   /// From now on keeps a connection even if there is nothing to send, with regular signs of life.
   void stay_in_contact();

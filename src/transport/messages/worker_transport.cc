@@ -80,7 +80,11 @@ std::vector<NodeId> WorkerTransportImpl::known_nodes() const {
 
 void WorkerTransportImpl::send_to_all(const wire::Pulse& pulse) {
   if (context_->silent()) return;
-  for (const NodeId node : known_nodes()) (void)queue(node, pulse);
+  for (const NodeId node : known_nodes()) {
+    // An earlier release refuses a pulse with the number of threads.
+    (void)queue(node,
+                outbound_.at(node.value)->knows_shared_logs() ? pulse : wire::Pulse{pulse.epoch});
+  }
 }
 
 void WorkerTransportImpl::flush() {
