@@ -8,8 +8,8 @@ from typing import Any
 import harness
 import load
 import sharded
-from bench.tail.traffic import key_of, random_value
 from idle import wait_until_idle
+from traffic import key_of, random_value
 
 FEED = "/v1/feeds/bench"
 KEYS_PER_REQUEST = 1000

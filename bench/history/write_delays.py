@@ -9,8 +9,8 @@ from typing import Any
 import load
 import pin_calls
 import sharded
-from bench.tail.traffic import Traffic, key_of
 from report import Report, at_most
+from traffic import Traffic, key_of
 
 P99_GOAL, SNAPSHOT_MS_GOAL = at_most(2), at_most(20)
 RANGES = 64
