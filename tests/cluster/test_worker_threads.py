@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from degraded_states import stalled_worker
@@ -27,6 +28,6 @@ def test_Workers_LeaveAThreadThatIsStuck_AndGatherAgain(new_cluster):
         clients = [stack.enter_context(contextlib.closing(connect(node.address, node.api_port, 4)))
                    for _ in range(4)]
         assert all(map(writes, clients))
-        with stalled_worker(node):
-            assert sorted(map(writes, clients)) == [False, True, True, True]
+        with stalled_worker(node), ThreadPoolExecutor(len(clients)) as pool:
+            assert sorted(pool.map(writes, clients)) == [False, True, True, True]
     eventually(lambda: node.metric("multiraft_worker_threads") == 1, "the workers gather", 90)
