@@ -70,6 +70,20 @@ TEST(SharedThreads, StuckCarrier_SoonHoldsUpNoOtherWorker) {
   EXPECT_EQ(s.stats(0).worker_threads, 1U);
 }
 
+TEST(SharedThreads, Carrier_ThatCannotBeVisitedForAMoment_StillSendsWhatItTook) {
+  for (int steps = 0; steps < 40; ++steps) {
+    SimHosts s(1, with_workers(kWorkers), passenger_group());
+    s.pass(SimHosts::kElectionNs);
+    ASSERT_TRUE(s.put(0, "key", "first"));
+    const SimHosts::Write write = s.start_write(0, kv::encode_put("key", "second"));
+    s.until([left = steps]() mutable { return --left < 0; });
+    s.set_paused(0, true);
+    s.pass(env::kMillisecond);
+    s.set_paused(0, false);
+    EXPECT_TRUE(s.until([&] { return write->has_value(); }, SimHosts::kHeartbeatNs / 4)) << steps;
+  }
+}
+
 TEST(SharedThreads, WorkersOfAProgramsEngine_KeepTheirThreads) {
   HostOptions options = with_workers(kWorkers);
   options.moves_workers = false;

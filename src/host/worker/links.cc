@@ -82,7 +82,7 @@ void Links::flush() {
     if (const env::Visit visit{other.executor_, env::Visit::IfNeighbour()}) {
       other.transport().flush();
     } else {
-      MR_COVERAGE("carrier has moved before the flush");
+      // It has moved to another thread since it took the messages.
       other.executor_.post([&other] { other.transport().flush(); });
     }
   }

@@ -73,7 +73,6 @@ constexpr const char* kRequiredPoints[] = {
     // Workers and their threads.
     "workers spread over more threads",
     "workers gather on fewer threads",
-    "carrier has moved before the flush",
     "logs of the workers merged",
     // Nodes that come and go.
     "meta: a node says that it has moved",
