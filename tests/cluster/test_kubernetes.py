@@ -347,12 +347,11 @@ def test_Template_ThatWouldDropNodesOrChangeWhatIsFixed_IsRefusedByTheApiServer(
         return site.refusal("apply", "--filename=-", stdin=manifest(**changes))
 
     site.apply(manifest())
-    site.apply(manifest(workers=4))
     assert "image.repository has its default" in refusal(image={"repository": "multiraft"})
     # All pods may stop, and the cluster then still has its size.
     site.kubectl("scale", "statefulset/multiraft", "--replicas=0")
     assert "set scaleDownGeneration=2" in refusal(replicas=3)
-    site.apply(manifest(replicas=5, scaleDownGeneration=2))
+    site.apply(manifest(replicas=5, scaleDownGeneration=2, workers=4))
     assert site.replicas() == 5
     assert "set scaleDownGeneration=3" in refusal(replicas=4, scaleDownGeneration=2)
 
