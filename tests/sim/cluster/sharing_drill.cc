@@ -28,6 +28,7 @@ constexpr int64_t kContentionNs = 500 * env::kMillisecond;
 constexpr int64_t kHomeWaitNs = 200 * env::kMillisecond;
 constexpr int64_t kStrandedLockNsMax = kHomeWaitNs + 100 * env::kMillisecond;
 constexpr int64_t kLostHomeNs = env::kSecond;
+constexpr int64_t kSettlingNsMax = 10 * env::kSecond;
 constexpr int64_t kSharingStepNs = 5 * env::kMillisecond;
 
 /// Gives each item a range of its own, if the cluster accepts that.
@@ -240,7 +241,21 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
     return std::nullopt;
   }
 
+  /// The coordinator adds three round trips to its wait, and its estimate of them falls slowly
+  /// after earlier faults. If an estimate never falls, the drill goes on and judges the result.
+  void await_settled_round_trips() {
+    const auto is_settled = [&](uint64_t id) {
+      return machines_.node(id).host().time_limit_ns(kHomeWaitNs, 3) <=
+             kStrandedLockNsMax - 2 * kSharingStepNs;
+    };
+    const env::MonotonicTime end = machines_.now() + kSettlingNsMax;
+    while (!std::ranges::all_of(machines_.serving(), is_settled) && machines_.now() < end) {
+      if (!machines_.pass(kSharingStepNs)) return;
+    }
+  }
+
   void lose_home() {
+    await_settled_round_trips();
     const std::optional<Outage> outage = draw_outage();
     if (!outage) return;
     const uint64_t coordinator = outage->survivors[random_.below(outage->survivors.size())];
