@@ -131,7 +131,7 @@ void ExecutorCore::move_to(EventLoop& loop) {
 void ExecutorCore::place(size_t loop) {
   EventLoop* const wanted = &loops_->loops[loop];
   wanted_loop_.store(wanted);
-  if (loop_.load() == wanted || !entry_.try_lock()) return;  // Whoever has entered moves it.
+  if (loop_.load() == wanted || !entry_.try_lock()) return;  // The lock holder moves it.
   leave();
 }
 

@@ -34,7 +34,7 @@ class NodeLogs {
   /// True if the log of this worker contained groups at the start. An empty log may mean that the
   /// old one was lost. Then other files are kept, because they may be all that is left.
   bool had_groups(uint32_t worker) const { return logs_[options_.log_of(worker)].had_groups; }
-  /// The listener has been told, and the process must end. Any thread.
+  /// True after a fatal error was reported to the listener. Safe on any thread.
   bool has_failed() const { return has_failed_.load(std::memory_order_relaxed); }
 
  private:

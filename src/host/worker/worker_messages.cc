@@ -210,7 +210,7 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
   if (is_silent(leader) && liveness_.grace_ticks(leader) > 0) return requests_.not_sent(id);
   const Result<RequestTable::Route> route = links_.send(leader, std::move(request));
   if (route) return requests_.queued(id, *route);
-  // If the leader is unreachable the write waits. A full send queue is answered at once.
+  // The write waits for an unreachable leader, but is refused if the send queue is full.
   if (route.status().code() == StatusCode::kUnavailable) return requests_.not_sent(id);
   requests_.refused(id, route.status());
 }
