@@ -45,10 +45,20 @@ void append_hex(std::string& out, std::string_view prefix, uint32_t number, int 
   while (digits-- > 0) out += kHex[(number >> (4 * digits)) & 15];
 }
 
+/// Moves the printable ASCII characters before the first backslash or other byte to `out`. They
+/// make up most texts, and decoding them one by one would take several times as long.
+void move_plain_run(std::string_view& text, std::string& out) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '\\'; };
+  const auto bytes = static_cast<size_t>(std::ranges::find_if_not(text, is_plain) - text.begin());
+  out += text.substr(0, bytes);
+  text.remove_prefix(bytes);
+}
+
 /// Escapes backslashes, control characters and bytes that are not UTF-8, except those in `kept`.
 std::string escaped(std::string_view text, std::string_view kept) {
   std::string out;
-  while (!text.empty()) {
+  out.reserve(text.size());
+  for (move_plain_run(text, out); !text.empty(); move_plain_run(text, out)) {
     const Character next = first_character(text);
     const std::string_view bytes = text.substr(0, std::max<size_t>(next.bytes, 1));
     text.remove_prefix(bytes.size());
@@ -72,7 +82,9 @@ std::string escaped(std::string_view text, std::string_view kept) {
 std::string serialize_safely(const json::value& value) {
   const std::string serialized = json::serialize(value);
   std::string out;
-  for (std::string_view rest = serialized; !rest.empty();) {
+  out.reserve(serialized.size() + 1);  // Most callers add a newline.
+  std::string_view rest = serialized;
+  for (move_plain_run(rest, out); !rest.empty(); move_plain_run(rest, out)) {
     const Character next = first_character(rest);
     if (next.bytes == 0 || is_control(next.code)) {
       append_hex(out, "\\u", next.bytes == 0 ? 0xfffd : next.code, 4);

@@ -48,6 +48,12 @@ TEST(Printable, NothingDisturbsATerminal) {
   EXPECT_EQ(printable("a\tb\nc\\\x1b[0m ü"), "a\\tb\\nc\\\\\\x1b[0m ü");
 }
 
+TEST(Printable, BytesNextToPlainText_AreEscaped) {
+  EXPECT_EQ(printable("\x1f ~\x7f[\\]\x80z"), R"(\x1f ~\x7f[\\]\x80z)");
+  EXPECT_EQ(to_json("\x1f ~\x7f[\\]\xc2\x85z"),
+            R"("\u001f ~\u007f[\\]\u0085z")" + std::string("\n"));
+}
+
 TEST(ByteSize, HasAUnit) {
   EXPECT_EQ(byte_size(0), "0 B");
   EXPECT_EQ(byte_size(1023), "1023 B");
