@@ -26,6 +26,8 @@ target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
+# Loading shared libraries takes half of a short command's time, and Abseil names many unused ones.
+target_link_options(multiraftctl PRIVATE LINKER:--as-needed)
 mr_test(cli_test
   SOURCES command_line_test.cc exit_cleanup_test.cc node_metrics_test.cc output_test.cc
           option_rules_test.cc rows/transfer_test.cc tuple_text_test.cc
