@@ -17,6 +17,8 @@ const (
 	claimTTLMax = 15 * time.Second
 	// How long the cleanup after a failed claim, or in Client.Close, may take.
 	cleanupTimeout = 3 * time.Second
+	// A watch needs a connection of its own, which would cost more than the rest of a short hold.
+	holderWatchDelay = 100 * time.Millisecond
 )
 
 // Lock is a held lock: a key with a time to live, which is renewed in the background. It excludes
@@ -99,7 +101,7 @@ func (k *Keyspace) LockWithin(ctx context.Context, key string, ttl, wait time.Du
 		l.lease.start(sentAt)
 		l.keep(l.lease.awaitEnd)
 		l.keep(func() { l.renew(sentAt) })
-		l.keep(func() { l.awaitChange(l.lease, l.value) })
+		l.keep(func() { l.awaitChange(l.lease, l.value, holderWatchDelay) })
 		if k.closers.add(l, l.cleanUp) {
 			return l, nil
 		}
@@ -141,7 +143,7 @@ func (l *Lock) acquire(ctx, waitCtx context.Context) (sentAt time.Time, mayHold 
 		}
 		if waitCtx.Err() == nil {
 			isWaiting = true
-			l.awaitChange(waitCtx, holder.Value)
+			l.awaitChange(waitCtx, holder.Value, 0)
 		}
 		if waitCtx.Err() != nil {
 			return sentAt, false, &Error{Kind: ErrConditionFailed, Code: "lock_taken",
@@ -179,7 +181,7 @@ func (l *Lock) renew(renewedAt time.Time) {
 
 // awaitChange returns when the key no longer has this value or may not be read, or when ctx ends.
 // It also reads the key every second, because a watch takes long to notice a frozen node.
-func (l *Lock) awaitChange(ctx context.Context, value []byte) {
+func (l *Lock) awaitChange(ctx context.Context, value []byte, watchDelay time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	check := func() {
 		item, err := l.keyspace.get(ctx, l.key, linearizable)
@@ -190,6 +192,9 @@ func (l *Lock) awaitChange(ctx context.Context, value []byte) {
 	watchEnded := make(chan struct{})
 	go func() {
 		defer close(watchEnded)
+		if l.keyspace.caller.sleep(ctx, watchDelay) != nil {
+			return
+		}
 		if watcher, err := l.keyspace.Watch(ctx, WatchOptions{Key: l.key}); err == nil {
 			for check(); watcher.Next(); {
 				check()

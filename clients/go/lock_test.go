@@ -59,6 +59,30 @@ func TestLossWakesAWaiterWhileTheRenewalHangs(t *testing.T) {
 	}
 }
 
+func TestHolderWatchesItsKeyOnlyAfterADelay(t *testing.T) {
+	t.Parallel()
+	watchedAt := make(chan time.Time, 1)
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			reply(`{"succeeded":true}`)(w, r)
+			return
+		}
+		if r.URL.Path == "/v1/watch" {
+			select {
+			case watchedAt <- time.Now():
+			default:
+			}
+		}
+		hang(w, r)
+	})
+	began := time.Now()
+	_, err := db.Lock(background, "a", time.Minute)
+	check(t, err)
+	if delay := (<-watchedAt).Sub(began); delay < holderWatchDelay {
+		t.Error("the watch began after", delay)
+	}
+}
+
 func TestTakenLockHasBothKinds(t *testing.T) {
 	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {

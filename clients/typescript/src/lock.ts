@@ -17,6 +17,8 @@ import { Watch } from "./watch";
 const CLAIM_TTL_MAX = 15;
 /** How long the cleanup after a failed claim, or in `Client.close`, may take. */
 const CLEANUP_MS = 3000;
+/** A watch needs a connection of its own, which would cost more than the rest of a short hold. */
+const HOLDER_WATCH_DELAY_MS = 100;
 
 /** The signal limits only the wait for the lock. */
 export interface LockOptions extends CallOptions {
@@ -169,7 +171,7 @@ export class Lock {
       : "another cluster has replaced the one that granted it");
     this.#tenure.renew(sent);
     void this.#renew(sent, limits).then(end);
-    void this.#awaitChange(this.#value, limits).then(end);
+    void this.#awaitChange(this.#value, limits, HOLDER_WATCH_DELAY_MS).then(end);
   }
 
   /** Writes the key after each fifth of its time to live, for as long as the lock is held. */
@@ -188,7 +190,7 @@ export class Lock {
    * Returns when the key no longer has this value or may not be read, or at one of the limits. It
    * also reads the key every second, because a watch takes long to notice a frozen node.
    */
-  async #awaitChange(value: Buffer, limits: Limits) {
+  async #awaitChange(value: Buffer, limits: Limits, watchDelayMs = 0) {
     const { caller } = this.routes;
     const { deadline = Infinity, era = caller.era, isBackground } = limits;
     const ended = new AbortController();
@@ -204,6 +206,7 @@ export class Lock {
       }
     };
     const checkAtEvents = async () => {
+      if (watchDelayMs && !(await sleep(watchDelayMs, [signal], isBackground))) return;
       const watch = new Watch(this.routes, { key: this.key, signal }, isBackground);
       await watch.ready;
       do await check();

@@ -123,6 +123,16 @@ test("a taken lock is also a failed condition", async (t) => {
   assert.equal(error.code, "lock_taken");
 });
 
+test("a holder watches its key, unless it releases the lock at once", async (t) => {
+  const node = await startNode(t, { handle: lockHandler() });
+  const db = connect(t, node);
+  const watches = () => node.requests.filter(({ url }) => url.startsWith("/v1/watch")).length;
+  for (let i = 0; i < 10; i++) await (await db.lock("a")).release();
+  assert.equal(watches(), 0);
+  await db.lock("a");
+  await eventually(watches);
+});
+
 test("a lock is lost as soon as the event loop was blocked for too long", async (t) => {
   const db = await serve(t, lockHandler());
   const { lost: first } = await db.lock("a", { ttl: 3 });
