@@ -45,6 +45,14 @@ def test_AsyncClass_HasTheMethodsOfTheBlockingOne(name):
     assert methods(getattr(multiraft, "Async" + name)) == methods(getattr(multiraft, name))
 
 
+def test_Values_ThatLookLikePlaceholders_KeepTheirPlacesInATransaction(db, prefix):
+    values = [b"*", b"", b'"*"', bytes(range(256)) * 1000, b"\xfb\xff"]
+    keys = [prefix + b"*%d" % number for number in range(len(values))]
+    db.batch(map(multiraft.Op.put, keys, values))
+    assert db.txn(compare=map(multiraft.Compare.value, keys, values))
+    assert [item.value for item in db.get_many(keys)] == values
+
+
 @pytest.mark.smoke
 def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
     async def coroutine(txn):

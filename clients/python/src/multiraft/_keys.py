@@ -31,6 +31,7 @@ from ._values import (
     decode,
     decode_base64,
     encode,
+    to_json,
     valid_ttl,
 )
 from .errors import ConditionFailed, InvalidRequest, OutcomeUnknown, Unavailable
@@ -216,7 +217,7 @@ class Keys:
         # between attempts. They are set only here, and retries and retry texts have these bytes.
         if self.group is None and call in MARKED_CALLS:
             contested.mark(body, era, now())
-        encoded = json.dumps(body).encode()
+        encoded = to_json(body)
         if has_writes(body):
             response = await self._write(Write(call, body=encoded), deadline)
         else:
@@ -229,7 +230,7 @@ class Keys:
         self, compare: list[Json], writes: list[Json], deadline: float | None = None
     ) -> Json:
         """A write of a lock. It has no retry text, because nobody would renew such a lock."""
-        body = json.dumps({"compare": compare, "then": writes}).encode()
+        body = to_json({"compare": compare, "then": writes})
         return (await self.caller.call(self._txn_request(body, True), deadline)).document
 
     async def retry(self, text: str, same_user: bool) -> Any:

@@ -1,6 +1,8 @@
 """Keys and values: their types, their limits, and their form in URLs and JSON."""
 
 import base64
+import binascii
+import json
 import math
 import re
 from dataclasses import dataclass, field
@@ -124,6 +126,24 @@ def encode(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
+def to_json(body: Json) -> bytes:
+    """Writes each `bytes` as base64. The strings of the body must not contain an asterisk.
+
+    Base64 needs no escapes, and the search for them would take most of the time for a large value.
+    So json.dumps() gets an asterisk for each value, which is replaced afterwards.
+    """
+    values: list[bytes] = []
+
+    def placeholder(value: bytes) -> str:
+        values.append(binascii.b2a_base64(value, newline=False))
+        return "*"
+
+    texts = json.dumps(body, default=placeholder).encode().split(b"*")
+    parts = [b""] * (2 * len(values) + 1)
+    parts[::2], parts[1::2] = texts, values
+    return b"".join(parts)
+
+
 def decode_base64(text: str) -> bytes:
     """Accepts both alphabets, with or without padding."""
     return base64.b64decode(text.replace("-", "+").replace("_", "/") + "==")
@@ -135,10 +155,10 @@ def decode(document: Json, name: str) -> bytes:
 
 
 def key_fields(key: bytes, value: bytes | None = None, ttl: int | None = None) -> Json:
-    """The fields of a comparison or an operation."""
+    """The fields of a comparison or an operation, for to_json()."""
     fields: Json = {"key_base64": encode(key)}
     if value is not None:
-        fields["value_base64"] = encode(value)
+        fields["value_base64"] = value
     if ttl is not None:
         fields["ttl"] = checked_ttl(ttl)
     return fields
