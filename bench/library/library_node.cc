@@ -8,6 +8,10 @@
 //
 //     create GROUPS                          makes nodes 1 to 3 the voters of groups 1 to GROUPS
 //     load GROUPS IN_FLIGHT BYTES SECONDS    runs this node's share of the load
+//
+// It also carries the workload of bench/calls/run, which saves linking another binary:
+//
+//     bench_library_node calls JOIN_ADDRESS SECURITY_DIR
 
 #include <algorithm>
 #include <array>
@@ -22,6 +26,7 @@
 #include <thread>
 #include <vector>
 
+#include "keyspace_calls.h"
 #include "multiraft/node_host.h"
 
 using namespace multiraft;
@@ -143,6 +148,10 @@ void create_groups(NodeHost& host, uint64_t count) {
 
 int main(int argc, char** argv) {
   if (argc < 4) require({StatusCode::kInvalidArgument, "ID STATE_DIR WORKERS [JOIN_ADDRESS]"});
+  if (std::string_view(argv[1]) == "calls") {
+    bench::run_keyspace_calls(argv[2], argv[3]);
+    return 0;
+  }
   Options options{.id = NodeId(std::stoull(argv[1]))};
   options.log_in_memory = std::string_view(argv[2]) == "-";
   if (!options.log_in_memory) options.state_dir = argv[2];
