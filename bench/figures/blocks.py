@@ -14,6 +14,8 @@ SCALE_LOADS = {"uniform": "uniform keys, {rate} requests per second",
                "zipfian": "Zipfian keys, {rate} requests per second",
                "saturated": "saturated: uniform keys, {connections} clients that never pause"}
 CLIENTS = {"python": "Python", "asyncio": "asyncio", "typescript": "TypeScript", "go": "Go"}
+INTERFACES = {"embedded": "embedded", "go": "Go", "typescript": "TypeScript", "python": "Python",
+              "ctl": "`multiraftctl`"}
 EXAMPLE_RATE = 150_000
 
 
@@ -298,3 +300,12 @@ def clients(run: Recording) -> list[str]:
          *(cell(f"{name} {operation}, {tasks} at a time") for name in names)]
         for tasks, title in ((64, "64 concurrent calls"), (1, "one call at a time"))
         for operation in ("get", "put")])]
+
+
+def calls(run: Recording) -> list[str]:
+    cases = ("get, 1 x 128 B", "get, 1 x 1024 KiB", "put, 1 x 128 B", "put, 1 x 1024 KiB",
+             "append, 1 x 128 B", "add_bounded, key of 9 B", "lock, key of 9 B",
+             "get_many, 500 x 128 B", "batch, 500 x 128 B", "batch, 8 x 256 KiB",
+             "scan, 5000 x 128 B", "scan, 8 x 256 KiB", "feed, 5000 x 128 B")
+    return [table(["call and input", *INTERFACES.values()], [
+        [case, *(run.text(f"{case}: cpu", name) for name in INTERFACES)] for case in cases])]

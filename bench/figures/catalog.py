@@ -27,6 +27,9 @@ BENCHMARKS = {
                        {"round trips": blocks.round_trips, "shared keys": blocks.shared_keys}),
     "clients": Benchmark("bench/clients/run --quick --parts cpu",
                          "--turn-ms 100 --rounds 1 --clients python", {"clients": blocks.clients}),
+    "calls": Benchmark("bench/calls/run --turn-ms 200 "
+                       "--calls get,put,append,add_bounded,lock,get_many,batch,scan,feed",
+                       "--turn-ms 1 --rounds 1", {"calls": blocks.calls}),
     "transactions": Benchmark("bench/transactions/run --rounds 1", "--turns 1 --jobs 20",
                               {"transactions": blocks.transactions}),
     "latency": Benchmark("bench/latency/run --quick", ONCE, {"latency": blocks.latency}),
