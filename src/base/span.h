@@ -11,7 +11,11 @@
 namespace multiraft {
 
 /// The first key after this one.
-inline std::string key_after(std::string_view key) { return std::string(key) + '\0'; }
+inline std::string key_after(std::string_view key) {
+  std::string next(key.size() + 1, '\0');
+  key.copy(next.data(), key.size());
+  return next;
+}
 /// The end of the keys with this prefix. It is empty if no key follows them.
 std::string prefix_end(std::string_view prefix);
 

@@ -1,5 +1,7 @@
 #include "kv/outcome.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <array>
 #include <string>
 #include <utility>
@@ -53,12 +55,15 @@ ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   const auto code = static_cast<uint64_t>(outcome.code);
   if (outcome == plain_outcome(outcome.code, index)) return {code, {}};
   // The values may have megabytes, so only the fields between them go through a string.
+  constexpr size_t kFieldBytesMax = 24;  // Of the outcome itself, and of each result.
   std::string fields;
+  fields.reserve(kFieldBytesMax * (1 + outcome.results.size()));
   ByteWriter out(fields);
   out.u8(static_cast<uint8_t>((outcome.replayed ? kReplayed : 0) |
                               (outcome.succeeded ? kSucceeded : 0)));
   out.u64(outcome.revision.value);
-  std::vector<std::pair<size_t, std::string_view>> values;  // With their offsets in `fields`.
+  // With their offsets in `fields`.
+  absl::InlinedVector<std::pair<size_t, std::string_view>, 4> values;
   size_t value_bytes = 0;
   for (const OperationResult& result : outcome.results) {
     FieldEncoder{out}(result.kind, result.found, result.revision, result.expires_at,

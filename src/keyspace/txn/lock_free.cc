@@ -21,6 +21,8 @@ bool holds_for(const kv::Compare& compare, const kv::SelectedRows& rows) {
 ReadOrder order_for(const std::shared_ptr<const Plan>& plan, bool reads_then) {
   const kv::Transaction& transaction = plan->transaction;
   ReadOrder order{plan->account, {}};
+  order.selectors.reserve(transaction.compares.size() + transaction.then.size() +
+                          transaction.otherwise.size());
   for (const kv::Compare& compare : transaction.compares) {
     order.selectors.push_back({std::string(compare.key), std::string(compare.end),
                                compare.count + 1, static_cast<uint32_t>(compare.value.size())});

@@ -35,7 +35,9 @@ Division divide_claims(const service::RangeDirectory& ranges, const Borders& bor
         is_counted = false;
       }
       if (claim.is_span() && !std::exchange(is_counted, true)) ++counted_ranges;
-      from = pieces.back().end = min_end(to, range_end);
+      pieces.back().end = min_end(to, range_end);
+      if (pieces.back().end == to) break;
+      from = pieces.back().end;
     }
   }
   return {std::move(pieces), counted_ranges > kCountedRangesMax};

@@ -58,6 +58,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     parts_.clear();
     Division division = divide_claims(ranges_.service.ranges(), borders_, claims_);
     if (division.is_too_wide) return finish(End::kRefused);
+    parts_.reserve(division.pieces.size());
     for (Piece& piece : division.pieces) {
       Part& part = parts_.emplace_back(part_of(std::move(piece)));
       Result<admission::Charge> memory = order_.account.charge(memory_of(part));
@@ -116,6 +117,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
   template <class Takes>
   std::vector<Part*> select(Takes takes) {
     std::vector<Part*> taken;
+    taken.reserve(parts_.size());
     for (Part& part : parts_) {
       if (takes(part)) taken.push_back(&part);
     }

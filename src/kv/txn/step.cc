@@ -13,6 +13,13 @@ namespace multiraft::kv {
 namespace {
 
 constexpr size_t kStepKindOffset = 4;
+/// More than the fields of fixed size in a step, or in a part of a decision.
+constexpr size_t kFixedStepBytes = 128;
+constexpr size_t kFixedPartBytes = 24;
+
+bool is_one_key(std::string_view start, std::string_view end) {
+  return end.size() == start.size() + 1 && end.back() == '\0' && end.starts_with(start);
+}
 
 bool step_takes_time(const Step& step) { return step.takes_locks() || !step.token.empty(); }
 
@@ -126,6 +133,8 @@ SharedBytes encode_step(const Step& step) {
   MR_ASSERT_MSG(step.shares || !is_strict(part_bytes), "a put is strict in a step of version 5");
   const std::string decision = has_decision(step) ? encode_decision(step.decision) : "";
   std::string bytes;
+  bytes.reserve(kFixedStepBytes + step.token.size() + step.id.home.size() + part_bytes.size() +
+                step.places.size() + decision.size() + step.answer.size());
   ByteWriter out(bytes);
   FieldEncoder io(out);
   const uint8_t flags = step_takes_time(step) ? kTimed : 0;
@@ -182,13 +191,18 @@ std::optional<Step::Kind> step_kind(std::string_view payload) {
 }
 
 std::string encode_decision(const Decision& decision) {
+  size_t size = 1;
+  for (const TxnPart& part : decision.parts) {
+    size += kFixedPartBytes + part.start.size() + part.end.size();
+  }
   std::string bytes;
+  bytes.reserve(size);
   ByteWriter out(bytes);
   out.u8(decision.succeeded ? 1 : 0);
   for (const TxnPart& part : decision.parts) {
     out.sized(part.start);
     // A single key is written once, so that the parts are no larger than the transaction's keys.
-    out.sized(part.end == key_after(part.start) ? std::string_view() : part.end);
+    out.sized(is_one_key(part.start, part.end) ? std::string_view() : part.end);
     out.u64(part.revision.value);
   }
   return bytes;
@@ -200,11 +214,11 @@ std::optional<Decision> decode_decision(std::string_view bytes) {
   FieldDecoder{in}(decision.succeeded);
   while (in.remaining() > 0 && decision.parts.size() < limits::kTransactionItemsMax) {
     TxnPart part{std::string(in.sized()), std::string(in.sized()), Revision(in.u64())};
-    const std::string next = key_after(part.start);
-    const bool is_span = next < part.end && part.end.size() <= limits::kKeyBytesMax + 1;
+    const bool is_span = part.start < part.end && !is_one_key(part.start, part.end) &&
+                         part.end.size() <= limits::kKeyBytesMax + 1;
     if (!is_span && !part.end.empty()) in.fail();
     if (!valid_key(part.start)) in.fail();
-    if (!is_span) part.end = next;
+    if (!is_span) part.end = key_after(part.start);
     decision.parts.push_back(std::move(part));
   }
   return in.complete() ? std::optional(std::move(decision)) : std::nullopt;

@@ -47,10 +47,23 @@ std::string user_key_of(std::string_view row) {
   return key;
 }
 
-std::string shared_row_key(std::string_view key, std::string_view letter, Revision revision) {
-  std::string row = idempotency_row(key, letter);
-  append_big_endian(revision.value, row);
+/// More than the fields of fixed size in any row.
+constexpr size_t kFixedRowBytes = 128;
+
+/// Like idempotency_row(), with room for two numbers.
+std::string numbered_row_key(std::string_view key, std::string_view letter, uint64_t number) {
+  std::string row = idempotency_bound(key, 2 + letter.size() + 2 * sizeof number);
+  append_big_endian(number, row.append(2, '\0').append(letter));
   return row;
+}
+
+template <class T>
+std::string encode_row(const T& row, size_t variable_bytes) {
+  std::string bytes;
+  bytes.reserve(kFixedRowBytes + variable_bytes);
+  ByteWriter out(bytes);
+  FieldEncoder{out}(row);
+  return bytes;
 }
 
 /// nullopt if the effects fit no mode.
@@ -86,21 +99,23 @@ Status damaged_txn_row() {
 }
 
 std::string lock_row_key(std::string_view key, LockMode mode, Revision revision) {
-  return mode == LockMode::kWrite ? idempotency_row(key, "L") : shared_row_key(key, "M", revision);
+  return mode == LockMode::kWrite ? idempotency_row(key, "L")
+                                  : numbered_row_key(key, "M", revision.value);
 }
 std::string span_row_key(std::string_view start, LockMode mode, Revision revision) {
   return mode == LockMode::kWrite ? idempotency_row(start, "S")
-                                  : shared_row_key(start, "T", revision);
+                                  : numbered_row_key(start, "T", revision.value);
 }
 std::string fence_row_key(std::string_view start) { return idempotency_row(start, "F"); }
 std::string record_row_key(const TxnId& id) {
-  std::string row = idempotency_row(id.home, "R");
-  append_big_endian(id.begun.value, row);
+  std::string row = numbered_row_key(id.home, "R", id.begun.value);
   if (id.has_ticket()) append_big_endian(id.nonce, row);
   return row;
 }
 
-std::string encode_lock_row(const LockRow& row) { return encode_fields(row); }
+std::string encode_lock_row(const LockRow& row) {
+  return encode_row(row, row.holder.id.home.size() + row.value_bytes());
+}
 
 std::optional<LockRow> decode_lock_row(std::string_view value) {
   LockRow row;
@@ -110,7 +125,8 @@ std::optional<LockRow> decode_lock_row(std::string_view value) {
 std::string encode_span_row(const SpanLock& span) { return encode_fields(*span.holder, span.end); }
 
 std::string encode_record_row(const RecordRow& row) {
-  return encode_fields(row.holder) + (row.decision ? encode_decision(*row.decision) : "");
+  const std::string decision = row.decision ? encode_decision(*row.decision) : "";
+  return encode_row(row.holder, row.holder.id.home.size() + decision.size()) + decision;
 }
 
 std::optional<RecordRow> decode_record_row(std::string_view value) {
