@@ -117,6 +117,8 @@ class WorkerTransport {
   virtual bool send(const Process& to, wire::Response response) = 0;
   /// Opens the connection to the node before anything is sent, unless it is open or being retried.
   virtual void connect(NodeId to) = 0;
+  /// True if what is sent now needs no new connection.
+  virtual bool is_ready(NodeId to) const = 0;
   /// True if the connection does not keep up with what is queued for it.
   virtual bool is_congested(NodeId to) const = 0;
   /// Queues a pulse for every known node, ahead of bulk data.

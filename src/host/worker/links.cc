@@ -36,9 +36,10 @@ auto Links::via_carrier(NodeId to, Use use) {
   bool is_congested = transport().is_congested(to);
   if (!is_congested && alone_until_.ns == 0) {
     transport().connect(to);  // So that no handshake delays the messages when the workers spread.
+    const bool is_ready = transport().is_ready(to);
     if (const env::Visit visit{other.executor_, env::Visit::IfNeighbour()}) {
       is_congested = other.transport().is_congested(to);
-      if (!is_congested) {
+      if (!is_congested && (!is_ready || other.transport().is_ready(to))) {
         other.passengers_ |= uint64_t{1} << worker_;
         carriers_to_flush_ |= uint64_t{1} << other.worker_;
         return use(other);

@@ -13,6 +13,8 @@ namespace multiraft::transport {
 namespace {
 
 constexpr int64_t kBackoffMinNs = 20 * env::kMillisecond;
+/// What a busy node needs to accept one connection from each of two peers.
+constexpr int64_t kHandshakeTurnNs = 80 * env::kMillisecond;
 /// For the small frames that acknowledge what was read.
 constexpr size_t kOutboundReadBytes = 512;
 
@@ -55,7 +57,7 @@ Status OutboundConnection::send(wire::Request request) {
     counters_.messages_dropped.add();
     return {StatusCode::kTooLarge, "the request is larger than a frame"};
   }
-  const bool connected = state_ == State::kReady || is_renewing_;
+  const bool connected = is_ready();
   // The client gives up after a few seconds. A write that would wait for most of that is refused.
   const bool late =
       is_write && connected &&
@@ -119,9 +121,13 @@ void OutboundConnection::written(const Status& status) {
 
 void OutboundConnection::connect() {
   state_ = State::kConnecting;
+  // A node that can be reached may be busy with the handshakes of all workers. If they gave up
+  // too early, it would spend its time on abandoned ones, and complete none.
+  const bool is_reachable = context_->nodes.contacts().contact(node_).connected;
+  const int64_t queue_ns = is_reachable ? worker_ * kHandshakeTurnNs : 0;
   connector_ = Connector::start(context_, executor_, address(),
                                 context_->hello(wire::ConnectionKind::kMessages, worker_, node_),
-                                context_->connect_limit_ns(),
+                                context_->connect_limit_ns() + queue_ns,
                                 if_alive(weak_from_this(), [this](Result<Connection> connection) {
                                   if (state_ != State::kConnecting) return;
                                   if (!connection) return failed(connection.status());

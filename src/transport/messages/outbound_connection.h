@@ -53,6 +53,7 @@ class OutboundConnection final : public FrameReader::Handler,
   }
   /// True if the node's release has Feature::kSharedLog.
   bool knows_shared_logs() const;
+  bool is_ready() const { return state_ == State::kReady || is_renewing_; }
   bool is_congested() const { return state_ == State::kReady && queue_.has_full_batch(); }
   /// From now on keeps a connection even if there is nothing to send, with regular signs of life.
   void stay_in_contact();

@@ -65,6 +65,11 @@ void WorkerTransportImpl::connect(NodeId to) {
   if (found != outbound_.end() && !context_->silent()) found->second->connect_if_idle();
 }
 
+bool WorkerTransportImpl::is_ready(NodeId to) const {
+  const auto found = outbound_.find(to.value);
+  return found != outbound_.end() && found->second->is_ready();
+}
+
 bool WorkerTransportImpl::is_congested(NodeId to) const {
   const auto found = outbound_.find(to.value);
   return found != outbound_.end() && found->second->is_congested();

@@ -35,6 +35,7 @@ class WorkerTransportImpl final : public WorkerTransport,
   bool take_back(NodeId to, uint64_t request_id) override;
   bool send(const Process& to, wire::Response response) override;
   void connect(NodeId to) override;
+  bool is_ready(NodeId to) const override;
   bool is_congested(NodeId to) const override;
   void send_to_all(const wire::Pulse& pulse) override;
   void flush() override;
