@@ -564,6 +564,11 @@ Result<std::unique_ptr<NodeHost>> NodeHost::start(HostOptions options, env::Envi
   if (!logs) return logs.status();
   options.logs = *logs;
   options.workers = *logs > 1 ? *logs : std::clamp<uint32_t>(options.workers, 1, kWorkersMax);
+  listener.log(raft::LogLevel::kInfo,
+               "workers of this node: " + std::to_string(options.workers) +
+                   (*logs > 1 ? "; it ignores -workers until it has merged their logs, which it "
+                                "does when it starts at cluster version 7"
+                              : ""));
   auto host = std::make_unique<NodeHostImpl>(std::move(options), env, listener);
   MR_RETURN_IF_ERROR(host->open(merged));
   return std::unique_ptr<NodeHost>(std::move(host));

@@ -21,7 +21,7 @@ class LogMerge {
         segment_bytes_(segment_bytes),
         first_(env, owner, log_directory_of(state_dir, 0), segment_bytes) {}
 
-  Result<std::vector<uint64_t>> copy_all() {
+  Result<std::vector<uint64_t>> copy_all(uint64_t bytes_max) {
     MR_RETURN_IF_ERROR(first_.open());
     std::vector<uint64_t> sequences{first_.log().durable_sequence()};
     // An earlier attempt may have left copies, and their originals may have changed since.
@@ -38,6 +38,11 @@ class LogMerge {
       MR_RETURN_IF_ERROR(others.back()->open());
       sequences.push_back(others.back()->log().durable_sequence());
       bytes += others.back()->log().retained().bytes;
+    }
+    if (bytes > bytes_max) {
+      return Status(StatusCode::kTooLarge,
+                    "copying their " + std::to_string(bytes / limits::kMiB) +
+                        " MiB would delay this start too long. They shrink while all nodes are up");
     }
     MR_RETURN_IF_ERROR(check_space(bytes));
     for (const auto& other : others) {
@@ -86,11 +91,13 @@ class LogMerge {
 }  // namespace
 
 Result<std::vector<uint64_t>> merge_logs(env::Environment& env, const std::string& state_dir,
-                                         uint32_t logs, uint64_t segment_bytes) {
+                                         uint32_t logs, uint64_t segment_bytes,
+                                         uint64_t bytes_max) {
   const std::unique_ptr<env::Executor> owner = env.start_executor("log-merge");
   Result<std::vector<uint64_t>> sequences = std::vector<uint64_t>();
-  owner->run_and_wait(
-      [&] { sequences = LogMerge(env, *owner, state_dir, logs, segment_bytes).copy_all(); });
+  owner->run_and_wait([&] {
+    sequences = LogMerge(env, *owner, state_dir, logs, segment_bytes).copy_all(bytes_max);
+  });
   if (!sequences) return sequences;
   MR_RETURN_IF_ERROR(record_merged_logs(env.file_system(), state_dir));
   MR_COVERAGE("logs of the workers merged");

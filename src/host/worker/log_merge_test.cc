@@ -137,6 +137,13 @@ TEST_F(LogMergeTest, DiskWithoutRoomForTheCopies_KeepsAllLogs) {
   EXPECT_EQ(contents(), before_);
 }
 
+TEST_F(LogMergeTest, LogsThatWouldTakeTooLong_AreKept) {
+  EXPECT_EQ(merge_logs(env_, "state", kLogs, kSegmentBytes, kSegmentBytes).status().code(),
+            StatusCode::kTooLarge);
+  EXPECT_EQ(*log_count(env_.disk(), "state"), kLogs);
+  EXPECT_EQ(contents(), before_);
+}
+
 TEST_F(LogMergeTest, DamagedNumberOfLogs_IsRefused_AndDeletesNone) {
   ASSERT_TRUE(env_.disk().write_file_atomically("state/log/workers", "1\n"));
   EXPECT_EQ(log_count(env_.disk(), "state").status().code(), StatusCode::kCorruption);
