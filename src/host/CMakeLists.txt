@@ -49,7 +49,8 @@ mr_test(host_test REBINDS_PORTS
 
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
-  SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
+  SOURCES failover_test.cc gathering_test.cc hibernation_test.cc linger_test.cc restart_test.cc
+          split_test.cc
           sweep_test.cc busy_worker_test.cc patience_test.cc backlog_test.cc
           weak_replica_test.cc tenants_test.cc distance_test.cc shared_threads_test.cc
   DEPS mr_host_testing)

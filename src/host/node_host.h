@@ -104,7 +104,7 @@ class NodeHost {
   // -- These two must be called in a task of their own on the group's worker.
   /// Does not wake the replica. nullopt if there is none that may serve reads.
   virtual std::optional<ReplicaGlance> glance(GroupId) { return std::nullopt; }
-  /// Asks the WriteGate again about the writes that are waiting.
+  /// Asks the WriteGate and HostOptions::may_linger again about the writes that are waiting.
   virtual void resume_writes(GroupId) {}
   /// From `until` on, write() and read() of all groups but group 0 wait for the next call of this,
   /// at most for the request timeout. Those of the `barred` groups (ascending) get kUnavailable.

@@ -92,6 +92,9 @@ struct HostOptions {
   /// Whether a command is accepted even while the group's writes or the engine fall behind, because
   /// it is small and refusing it for long would lose data. Null: none is. Not called for group 0.
   std::function<bool(std::string_view command)> is_vital;
+  /// Whether nobody waits for a command, so that a busy leader may keep it for a few milliseconds
+  /// (replica/linger.h). NodeHost::resume_writes() asks again. On the group's worker. May be null.
+  std::function<bool(GroupId, std::string_view command)> may_linger;
   /// Must outlive the host. Null: all writes pass.
   WriteGate* write_gate = nullptr;
   /// Frees disk space; see DiskGuard::Hooks::reclaim. May be null.

@@ -26,6 +26,9 @@ struct Patience {
   /// The tenant whose share of the waiting requests it uses, by a number that is the same on all
   /// nodes. 0: it has none. It then counts for its group, or in a range with all such requests.
   uint64_t tenant = 0;
+  /// False for a read that only asks who leads, or whether a majority responds. A follower then
+  /// applies nothing for it, so the state of its permit may be older than its mode promises.
+  bool needs_state = true;
 
   /// When the request ends if there is no leader from `since` on.
   env::MonotonicTime ends_without_leader(env::MonotonicTime since) const {

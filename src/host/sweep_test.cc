@@ -77,6 +77,17 @@ TEST_F(Sweeps, LargeValues_DoNotPileUp) {
   EXPECT_LE(write_for(3 * SimHosts::kHeartbeatNs, ApplyPace::kSweepBytes), 2U);
 }
 
+TEST_F(Sweeps, ReadThatNeedsNoState_KeepsTheFollowerPatient) {
+  for (const ReadMode mode : {ReadMode::kLocal, ReadMode::kLinearizable}) {
+    fall_behind();
+    ReplicaId leader;
+    s_.host(1).read_within({.needs_state = false}, SimHosts::kGroup, mode,
+                           [&](const ReadPermit& permit) { leader = permit.leader; });
+    ASSERT_TRUE(s_.until([&] { return leader != ReplicaId(); }, kMomentNs));
+    EXPECT_GT(write_for(2 * SimHosts::kHeartbeatNs), 4U);
+  }
+}
+
 TEST_F(Sweeps, LinearizableRead_DoesNotWaitForTheSweep) {
   fall_behind();
   const env::MonotonicTime asked = s_.now();

@@ -171,6 +171,11 @@ void KvNode::connect_engine(NodeOptions& options) {
   context_.holds = std::make_shared<service::WriteHolds>(env_.clock());
   context_.reservation_gate = std::make_shared<service::ReservationGate>(context_, *context_.holds);
   host.write_gate = &pin_keeper_.write_gate(context_.reservation_gate.get());
+  host.may_linger = [this](GroupId group, std::string_view command) {
+    const std::optional<kv::Step::Kind> step = kv::step_kind(command);
+    return (step == kv::Step::Kind::kFinish || step == kv::Step::Kind::kForget) && serves_keys_ &&
+           !context_.lock_queues[context_.host->worker_of(group)]->is_contended(group);
+  };
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };
@@ -358,7 +363,8 @@ void KvNode::start_services(uint64_t buffer_bytes) {
         [&host](GroupId range) {
           const std::optional<host::ReplicaGlance> replica = host.glance(range);
           return replica && replica->leader && !replica->leads;
-        }));
+        },
+        std::bind_front(&host::NodeHost::resume_writes, &host)));
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
     peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
     keyspace::RouterOptions router = options_.router;

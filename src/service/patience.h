@@ -21,9 +21,10 @@ inline host::Patience patience_of(const admission::Account& account) {
           host_tenant_of(account.tenant())};
 }
 
-/// Like a local read. But if the replica knows no leader and the client has limited its wait for
-/// one, that wait takes place now. A weak replica without a leader refuses. Use it before a request
-/// enters a queue that cannot see whether the group has a leader.
+/// Like a local read for which a follower does not catch up. But if the replica knows no leader and
+/// the client has limited its wait for one, that wait takes place now. A weak replica without a
+/// leader refuses. Use it before a request enters a queue that cannot see whether the group has a
+/// leader.
 void await_leader(host::NodeHost& host, const admission::Account& account, GroupId group,
                   Callback<void(host::ReadPermit)> done);
 

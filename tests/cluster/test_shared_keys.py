@@ -8,7 +8,7 @@ import uuid
 import pytest
 from bank import has_transactions
 from harness import STEADY, eventually
-from test_router import outside_of, split
+from test_router import outside_of, split, wait_range
 from test_transactions import puts, transact
 
 APPLIED = "multiraft_entries_applied_total"
@@ -62,6 +62,24 @@ def test_ReadsOfSeveralRanges_WriteNoLogEntries(nodes):
         assert [result["get"]["found"] for result in answer["results"]] == [True, False, True]
     # The cluster's own background work writes a few.
     assert nodes[1].metric(APPLIED) - before < 25
+
+
+def test_ReadOfManyRanges_SendsFewFrames(new_cluster):
+    cluster = new_cluster(flags=[*STEADY, "-placement=off", "-workers=4"]).start(3)
+    keys = [f"{number:02}" for number in range(48)]
+    wait_range(cluster)
+    split(cluster[1], *keys[1:])
+    for number, found in enumerate(cluster[1].ask("GET", "/v1/ranges").json()["ranges"]):
+        cluster[1].ask("POST", f"/v1/groups/{found['id']}/leader", {"id": 1 + number % 3})
+
+    def frames_per_read():
+        before = cluster[1].metric("multiraft_peer_frames_sent_total")
+        for _ in range(20):
+            transact(cluster[1], gets(*keys))
+        return (cluster[1].metric("multiraft_peer_frames_sent_total") - before) / 20
+
+    # Two would do, but the ranges may be asked in several turns, and heartbeats need frames too.
+    eventually(lambda: frames_per_read() < len(keys) / 6, "the ranges share their frames")
 
 
 def test_Orders_ThatShareSettingsAndACounter_AreCountedAtEveryInstant(nodes):

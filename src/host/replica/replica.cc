@@ -136,6 +136,7 @@ void Replica::step(raft::Message message) {
     // A replica with an unapplied change of the configuration cannot campaign.
     if (entry.type != raft::EntryType::kNormal) hurry();
   }
+  if (type == raft::MessageType::kReadIndex) linger_.note_read();
   const LogIndex announced = type == raft::MessageType::kHeartbeat ? committed : message.commit;
   const Status stepped = core_->step(std::move(message));
   if (announced > leader_commit_ && stepped && from == core_->leader()) leader_commit_ = announced;

@@ -18,6 +18,7 @@
 #include "host/replica/core_log.h"
 #include "host/replica/lag_gauge.h"
 #include "host/replica/leader_contact.h"
+#include "host/replica/linger.h"
 #include "host/replica/read_queue.h"
 #include "host/replica/replica_context.h"
 #include "host/replica/replica_lease.h"
@@ -228,6 +229,8 @@ class Replica {
   /// True if each member of this group shares its node with a member of `offspring` in its role.
   bool is_beside(const Offspring& offspring) const;
   void propose_gathered();
+  /// True if the waiting writes should wait for another one; see HostOptions::may_linger.
+  bool lingers(env::MonotonicTime now);
   /// Removes the waiting writes that the WriteGate stops, and returns those that wait for it.
   std::vector<PendingWrite> take_gated();
   /// The writes to propose in this turn: as many as there is room for.
@@ -357,6 +360,7 @@ class Replica {
   std::shared_ptr<Admission::Account> account_;
   WritePace write_pace_;  ///< For writes that were proposed here.
   WriteQueue writes_;
+  Linger linger_;
   std::optional<PendingConfChange> conf_change_;
 
   ReadQueue reads_;

@@ -214,10 +214,15 @@ void Replica::read(ReadMode mode, PendingRead read) {
         {StatusCode::kNotFound, "this node's replica of the group has not received its state yet"});
   }
   // Periodic housekeeping would keep every follower from being patient.
-  if (read.is_inspection) return serve(std::move(read));
+  if (read.is_inspection || (mode == ReadMode::kLocal && !read.patience.needs_state)) {
+    return serve(std::move(read));
+  }
   const bool lacks_news = apply_pace_.patient() && core_->commit_index() < core_->last_index();
-  // Even a local read sees the sweep, because clients are answered at the end of the next turn.
-  hurry();
+  if (read.patience.needs_state) {
+    // Even a local read sees the sweep, because clients are answered at the end of the next turn.
+    hurry();
+    linger_.note_read();
+  }
   if (mode == ReadMode::kLocal) {
     if (lacks_news || !commit_wait_.reads.empty()) return await_commit_news(std::move(read));
     serve(std::move(read));
@@ -251,6 +256,11 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   std::vector<PendingRead> reads = reads_.confirmed(state.id);
   if (reads.empty()) return;
   if (reads_.gathering()) services_.activate(*this);
+  const auto is_complete = [](const PendingRead& read) { return !read.patience.needs_state; };
+  if (std::ranges::any_of(reads, is_complete)) {
+    for (PendingRead& read : take_if(reads, is_complete)) serve(std::move(read));
+    if (reads.empty()) return;
+  }
   // Another thread installs a snapshot, so its applied index shows here before the worker has
   // learned that entries were skipped. A reader would assume that it has seen all of them applied.
   const bool is_settled = !scheduling.applying && !install_.under_way();

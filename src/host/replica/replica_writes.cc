@@ -180,6 +180,7 @@ void Replica::propose_gathered() {
     MR_COVERAGE("writes gather under load");
     return;  // finish_apply() and tick() come back here.
   }
+  if (lingers(now)) return;
   const HostOptions& options = services_.options();
   const auto takes_time = [this](const PendingWrite& write) {
     return !write.command.empty() && state_machine_->takes_time(write.command.view());
@@ -215,6 +216,22 @@ void Replica::propose_gathered() {
       writes_.add(std::move(write));  // Leadership is being transferred.
     }
   }
+}
+
+bool Replica::lingers(env::MonotonicTime now) {
+  const auto& may_linger = services_.options().may_linger;
+  if (!may_linger || !writes_.waiting()) return false;
+  const auto is_unawaited = [&](const PendingWrite& write) {
+    return may_linger(id(), write.command.view());
+  };
+  const bool is_worthwhile = services_.admission().load().writes >= Linger::kFromWrites &&
+                             std::ranges::all_of(writes_.all_waiting(), is_unawaited);
+  const Linger::Verdict verdict = linger_.judge(is_worthwhile, now);
+  if (verdict == Linger::Verdict::kStartTimer) {
+    MR_COVERAGE("writes linger for the next one");
+    services_.run_later(id(), replica(), linger_.until() - now, &Replica::resume_writes);
+  }
+  return verdict != Linger::Verdict::kPropose;
 }
 
 /// The payload of the log entry: the command, plus this leader's time if the command takes one.

@@ -133,7 +133,20 @@ void LockQueue::enter(Range& range, Entry entry, std::span<const kv::Claim> inhe
   Status admitted = place->state == Entry::State::kGranted
                         ? Status::ok()
                         : waiters_.admit(place->account.tenant(), in_range, place->place.rivals());
-  admitted ? expect_news(range) : refuse(range, place, std::move(admitted));
+  admitted ? begin_wait(range) : refuse(range, place, std::move(admitted));
+}
+
+void LockQueue::begin_wait(Range& range) {
+  expect_news(range);
+  if (!on_wait_) return;
+  executor_.defer(if_alive(lifetime_, [this, group = range.id] { on_wait_(group); }));
+}
+
+bool LockQueue::is_contended(GroupId group) const {
+  const auto found = ranges_.find(group);
+  if (found == ranges_.end()) return false;
+  const Range& range = found->second;
+  return !range.reads.empty() || range.entries.size() > range.proposed.size();
 }
 
 void LockQueue::read(admission::Account account, GroupId group, Reader reader, std::string start,
@@ -159,7 +172,7 @@ void LockQueue::read(admission::Account account, GroupId group, Reader reader, s
   range.reads.push_back({std::move(account), std::move(*memory), std::move(reader),
                          std::move(start), std::move(end), through, deadline, std::move(done)});
   waiters_.add(range.reads.back().account.tenant());
-  expect_news(range);
+  begin_wait(range);
 }
 
 void LockQueue::stop() {

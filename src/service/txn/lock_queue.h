@@ -53,17 +53,20 @@ class LockQueue {
   using HasFailed = std::function<bool(NodeId, env::MonotonicTime since)>;
   /// Whether another node is known to lead the group. It is called in a task of its own.
   using HasOtherLeader = std::function<bool(GroupId)>;
+  /// A request has begun to wait in this group. It is called in a task of its own.
+  using OnWait = std::function<void(GroupId)>;
 
   /// Unless null, `reservations` counts those of this queue, and must outlive it.
   LockQueue(env::Executor& executor, env::Clock& clock, std::shared_ptr<const LockBudget> locks,
             Propose propose, HasFailed has_failed, std::atomic<size_t>* reservations = nullptr,
-            HasOtherLeader has_other_leader = nullptr)
+            HasOtherLeader has_other_leader = nullptr, OnWait on_wait = nullptr)
       : executor_(executor),
         clock_(clock),
         locks_(std::move(locks)),
         propose_(std::move(propose)),
         has_failed_(std::move(has_failed)),
         has_other_leader_(std::move(has_other_leader)),
+        on_wait_(std::move(on_wait)),
         reservations_(reservations) {}
 
   /// Proposes the command when it holds its keys. Only a step that must not wait long, or a kLock
@@ -86,6 +89,8 @@ class LockQueue {
   /// Ends the turn at once, or restarts its timer.
   void end_turn(GroupId group, uint64_t id, uint32_t after_ms = 0);
 
+  /// True if a request waits for a key of the range, or has its turn there.
+  bool is_contended(GroupId group) const;
   bool has_reservations(GroupId group) const;
   /// False if the command would change a reserved key, and has not waited here.
   bool admits(GroupId group, std::string_view command) const;
@@ -155,6 +160,7 @@ class LockQueue {
   Range& range_of(GroupId group, Reader reader);
   /// `inherited` is as in LockLines::advance().
   void enter(Range& range, Entry entry, std::span<const kv::Claim> inherited = {});
+  void begin_wait(Range& range);
   bool is_orphan(const Entry& entry) const;
   /// About how long a commit takes until it has reached all of its ranges.
   int64_t commit_allowance_ns() const;
@@ -189,6 +195,7 @@ class LockQueue {
   const Propose propose_;
   const HasFailed has_failed_;
   const HasOtherLeader has_other_leader_;
+  const OnWait on_wait_;
   std::atomic<size_t>* const reservations_;
   std::map<GroupId, Range> ranges_;
   WasteShares waste_;

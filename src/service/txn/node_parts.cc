@@ -163,6 +163,7 @@ void NodeService::read_part(const Caller& caller, GroupId range,
     return take_turn(account, range, {request, &request->selectors}, request->reservation,
                      std::move(read));
   }
+  const bool is_probe = request->selectors.empty();
   const bool guesses = request->action == Action::kGuess;
   const ReadOptions options = guesses ? Consistency::kLocal : Consistency::kLinearizable;
   auto read = [this, account, range, guesses, fetch_with, request,
@@ -191,7 +192,9 @@ void NodeService::read_part(const Caller& caller, GroupId range,
     };
     reading(account, range, {}, Effort::kSomeKeys, std::move(fetch), std::move(answered))(permit);
   };
-  permit(patience_of(account), range, options, std::move(read));
+  host::Patience patience = patience_of(account);
+  patience.needs_state = !is_probe;
+  permit(patience, range, options, std::move(read));
 }
 
 }  // namespace multiraft::service
