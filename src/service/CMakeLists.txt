@@ -10,7 +10,7 @@ mr_module(service
          txn/lock_waiters.h txn/stuck_lock.h txn/waste_shares.h
          history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
-          leader_gauge.cc leader_transfer.cc node_administration.cc node_preconditions.cc node_backups.cc node_data.cc
+          leader_gauge.cc leader_transfer.cc node_administration.cc node_preconditions.cc node_backups.cc node_data.cc node_scans.cc
           node_directory.cc range_survey.cc
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc

@@ -31,21 +31,12 @@ namespace {
 constexpr int64_t kReadTimeoutNs = 5 * env::kSecond;
 /// How often a read that waits for an index checks whether the replica has become weak.
 constexpr int64_t kIndexLookNs = 250 * env::kMillisecond;
-/// A worker reads at most this many keys of a range at once; the pool does larger reads.
-constexpr size_t kScanItemsOnWorker = 256;
-constexpr size_t kPageBytesMax = 4 * limits::kMiB;
 
 /// A restore replaces no key and admits no write, so a value that exists is final. Only the absence
 /// of a key or of its group proves nothing.
 bool is_valid_during_restore(const Reply<ReadAnswer>& reply) {
   return reply.is_ok() ? reply.value().value.has_value()
                        : reply.error().code != StatusCode::kNoSuchGroup;
-}
-
-size_t bytes_of(const ScanAnswer& answer) {
-  size_t bytes = 0;
-  for (const kv::KvItem& item : answer.page.items) bytes += item.key.size() + item.value.size();
-  return bytes;
 }
 
 size_t bytes_of(const WriteAnswer& answer) {
@@ -95,26 +86,6 @@ void NodeService::permit(const host::Patience& patience, GroupId group, const Re
     return permit_recent(patience, group, options, std::move(done));
   }
   context_.read_trusted(group, options.consistency, std::move(done), patience);
-}
-
-template <class IsClosed>
-void NodeService::permit_open(const host::Patience& patience, GroupId group,
-                              const ReadOptions& options, IsClosed is_closed, PermitDone done) {
-  auto check = [this, patience, group, options, is_closed = std::move(is_closed),
-                done = std::move(done)](const host::ReadPermit& permit) mutable {
-    if (!is_closed(restore_mark_of(group, permit))) return done(permit);
-    reopen_group(
-        context_, executor_, group,
-        [this, patience, group, options, is_closed, done = std::move(done)](bool is_open) mutable {
-          if (is_open) {
-            return permit_open(patience, group, options, is_closed, std::move(done));
-          }
-          host::ReadPermit refusal;
-          refusal.status = closed_keys_status();
-          done(std::move(refusal));
-        });
-  };
-  permit(patience, group, options, std::move(check));
 }
 
 void NodeService::permit_recent(const host::Patience& patience, GroupId group,
@@ -295,98 +266,6 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
                },
                std::move(measured));
          });
-}
-
-void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
-                       const ReadOptions& options, Callback<void(Reply<ScanAnswer>)> done) {
-  if (Refusal refused = authorize(caller, group, {auth::Role::kReader, query.start, query.end})) {
-    return done({*refused});
-  }
-  if (is_closed_store(*context_.controller, group)) return done({is_a_store(group)});
-  if (const uint64_t fence = loss_in_span(context_, group, query.start, query.end)) {
-    return refuse_lost_keys(
-        context_, executor_, fence, std::move(done),
-        std::bind_front(&NodeService::scan, this, caller, group, query, options));
-  }
-  if (is_span_restoring(context_, group, query.start, query.end)) {
-    auto retry = [this, caller, group, query, options](auto reply) mutable {
-      scan(caller, group, std::move(query), options, std::move(reply));
-    };
-    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
-  }
-  auto is_closed = [start = query.start, end = query.end](const kv::RestoreMark& mark) {
-    return mark.closes_span(start, end);
-  };
-  // Nothing limits the deleted rows between the saved rows of a snapshot.
-  const bool cheap =
-      options.snapshot == 0 && !query.count_only && query.items_max <= kScanItemsOnWorker;
-  std::optional<std::pair<std::string, std::string>> awaited;
-  const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
-  if (heeds_locks(group, options)) awaited = awaited_by(query);
-  // The other keys of a page have no locks at all.
-  const bool is_exact = awaited && heeds_adds(group, options);
-  const Effort effort = cheap ? Effort::kSomeKeys : Effort::kPoolOnly;
-  const auto whole_page =
-      ends_at_lock && heeds_adds(group, options) ? std::make_shared<WholePage>() : nullptr;
-  auto fetch = [this, group, ends_at_lock, is_exact, whole_page, snapshot = options.snapshot,
-                query = std::move(query)](const Account& account, const kv::KvReader& reader,
-                                          kv::ReadTier tier) -> Result<ScanAnswer> {
-    // Reserve memory before reading, because the size of the page is unknown.
-    const Result<admission::Charge> reserved = account.charge(kPageBytesMax);
-    if (!reserved) return reserved.status();
-    kv::ScanRequest request;
-    request.start = query.start;
-    request.end = query.end;
-    request.items_max = query.items_max;
-    request.bytes_max = kPageBytesMax;
-    request.reverse = query.reverse;
-    request.keys_only = query.keys_only;
-    request.count_only = query.count_only;
-    request.tier = tier;
-    request.ends_at_lock = ends_at_lock;
-    request.heeds_adds = is_exact;
-    request.snapshot = snapshot;
-    request.heeds_fences = true;
-    request.fence_token = query.fence_token;
-    Result<kv::ScanPage> page = reader.scan(request);
-    if (!page) return page.status();
-    if (whole_page) MR_RETURN_IF_ERROR(whole_page->measure(reader, request, *page));
-    // A restore may have begun while this read was waiting.
-    if (reader.descriptor().restore.closes_span(query.start, query.end))
-      return closed_keys_status();
-    ScanAnswer read{std::move(*page), nullptr};
-    const size_t bytes = bytes_of(read);
-    count_read(group, query.start, bytes);
-    read.charge =
-        MemoryCharge::take(account.memory(), bytes + read.page.items.size() * sizeof(kv::KvItem));
-    if (!read.charge) return admission::no_memory();
-    return read;
-  };
-  if (whole_page) {
-    done = [this, account = caller.account, group, effort, fetch, whole_page,
-            done = std::move(done)](Reply<ScanAnswer> cut) mutable {
-      Selectors keys = whole_page->take_keys();
-      if (!cut.is_ok() || !keys) return done(std::move(cut));
-      Callback<void(Reply<ScanAnswer>)> better =
-          [cut = std::move(cut), done = std::move(done)](Reply<ScanAnswer> whole) mutable {
-            done(std::move(whole.is_ok() || whole.error().reason == kAtLeader ? whole : cut));
-          };
-      read_in_turn(account, group, std::move(keys), effort, std::move(fetch), std::move(better));
-    };
-  }
-  auto read = [this, account = caller.account, group, options, awaited = std::move(awaited),
-               takes_turn = is_exact && ends_at_lock, fetch = std::move(fetch), effort,
-               done = std::move(done)](const host::ReadPermit& permit) mutable {
-    if (permit.status && takes_turn && has_adds(permit, awaited->first)) {
-      return read_in_turn(account, group, selectors_of({{awaited->first}}), effort,
-                          std::move(fetch), std::move(done));
-    }
-    auto page = reading(account, group, options, effort, std::move(fetch), std::move(done));
-    if (!permit.status || !awaited) return page(permit);
-    await_locks(context_, account, group, permit, std::move(awaited->first),
-                std::move(awaited->second), std::move(page));
-  };
-  permit_open(patience_of(caller.account), group, options, std::move(is_closed), std::move(read));
 }
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,

@@ -29,6 +29,26 @@ inline Position position_of(GroupId group, const host::ReadPermit& permit) {
   return {permit.term, LogIndex(revision_of(group, permit).value), permit.leader.node()};
 }
 
+template <class IsClosed>
+void NodeService::permit_open(const host::Patience& patience, GroupId group,
+                              const ReadOptions& options, IsClosed is_closed, PermitDone done) {
+  auto check = [this, patience, group, options, is_closed = std::move(is_closed),
+                done = std::move(done)](const host::ReadPermit& permit) mutable {
+    if (!is_closed(restore_mark_of(group, permit))) return done(permit);
+    reopen_group(
+        context_, executor_, group,
+        [this, patience, group, options, is_closed, done = std::move(done)](bool is_open) mutable {
+          if (is_open) {
+            return permit_open(patience, group, options, is_closed, std::move(done));
+          }
+          host::ReadPermit refusal;
+          refusal.status = closed_keys_status();
+          done(std::move(refusal));
+        });
+  };
+  permit(patience, group, options, std::move(check));
+}
+
 template <class T>
 void NodeService::refuse_moved(GroupId range, const Position& position,
                                Callback<void(Reply<T>)> done) {

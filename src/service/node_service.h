@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -174,8 +175,24 @@ class NodeService final : public Service, RangeHistory, PartReader {
                                     WriteDone done);
   void answer_write(GroupId group, host::WriteResult result, WriteDone done);
 
-  // -- Reads that wait at the leader.
   using Selectors = std::shared_ptr<const std::vector<kv::Selector>>;
+
+  // -- Pages of scans.
+  struct PageRead;
+  using PageReadPtr = std::shared_ptr<PageRead>;
+  using ScanDone = Callback<void(Reply<ScanAnswer>)>;
+  /// Any thread.
+  Result<ScanAnswer> fetch_page(const PageReadPtr& read, const Account& account,
+                                const kv::KvReader& reader, kv::ReadTier tier) const;
+  /// Any thread. The page may end before a lock.
+  void read_page(const PageReadPtr& read, const ReadOptions& of_permit, ScanDone done);
+  /// Reads the page again in a turn if a lock has cut off most of it.
+  void read_whole_page(PageReadPtr read, ScanDone done);
+  void expect_page_turns(GroupId range);
+  void peek_at_page(PageReadPtr read, ScanDone done);
+  void read_page_in_turn(PageReadPtr read, Selectors keys, ScanDone done);
+
+  // -- Reads that wait at the leader.
   void read_part(const Caller& caller, GroupId range, std::shared_ptr<const PartRequest> request,
                  Callback<void(Reply<PartAnswer>)> done) override;
   /// Any thread. `feed` may be null.
@@ -270,6 +287,8 @@ class NodeService final : public Service, RangeHistory, PartReader {
   std::shared_ptr<const registry::RegistryView> indexed_view_ =
       std::make_shared<const registry::RegistryView>();
   GroupsByNode groups_by_node_;
+  /// Until when the pages of these ranges expect to need a turn.
+  std::map<GroupId, env::MonotonicTime> page_turns_;
 };
 
 }  // namespace multiraft::service

@@ -89,7 +89,7 @@ Status WholePage::measure(const kv::KvReader& reader, kv::ScanRequest request,
 }
 
 std::shared_ptr<const std::vector<kv::Selector>> WholePage::take_keys() {
-  is_taken_ = true;
+  is_taken_ = keys_ != nullptr;
   return std::move(keys_);
 }
 

@@ -39,7 +39,7 @@ std::shared_ptr<const std::vector<kv::Selector>> selectors_of(const std::vector<
 /// cuts off most of a page, the scan takes one turn for all keys of that page, and reads it again.
 class WholePage {
  public:
-  /// `page` is the result of `request`. It does nothing after take_keys().
+  /// `page` is the result of `request`. It does nothing once take_keys() has returned a span.
   Status measure(const kv::KvReader& reader, kv::ScanRequest request, const kv::ScanPage& page);
   /// The span for the turn; null if the page is long enough.
   std::shared_ptr<const std::vector<kv::Selector>> take_keys();
