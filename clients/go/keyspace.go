@@ -30,6 +30,7 @@ type Keyspace struct {
 
 	hook        *RetryHook // A pointer, so that a Keyspace stays comparable.
 	reservation string     // Its id, during a run of a transaction that has one.
+	isRun       bool       // A failed commit makes Transact run its function again.
 }
 
 func (k *Keyspace) inGroup(group string) *Keyspace {
@@ -50,10 +51,10 @@ func (k *Keyspace) pinnedTo(e epoch) *Keyspace {
 	return &pinned
 }
 
-func (k *Keyspace) reserved(id string) *Keyspace {
-	reserved := *k
-	reserved.reservation = id
-	return &reserved
+func (k *Keyspace) forRun(reservation string) *Keyspace {
+	run := *k
+	run.isRun, run.reservation = true, reservation
+	return &run
 }
 
 func (k *Keyspace) checkSharded(subject string) error {

@@ -43,6 +43,8 @@ struct Caller {
   /// With `forwarded`: the sender is a node, which asks the other members itself. Any other sender
   /// gets redirects, but its request is still forwarded if the replica here cannot serve it.
   bool is_node = false;
+  /// For a transaction: its client runs it again if it fails, with the mark for a contested key.
+  bool may_rerun = false;
 
   static Caller unrestricted(admission::Account payer) {
     return {.account = std::move(payer), .is_unrestricted = true};

@@ -58,6 +58,7 @@ struct RequestHead {
   std::optional<std::string_view> timeout;      ///< Multiraft-Timeout
   std::optional<std::string_view> leader_wait;  ///< Multiraft-Leader-Wait
   std::optional<std::string_view> reservation;  ///< Multiraft-Reservation
+  bool may_rerun = false;                       ///< Multiraft-Rerun: true
   bool claims_backup = false;                   ///< Multiraft-Purpose: backup
   // -- Set by a node that forwards the request.
   std::string_view on_behalf_of;   ///< Multiraft-User

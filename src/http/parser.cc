@@ -254,6 +254,7 @@ class Parser final : public http::basic_parser<true> {
     if (boost::beast::iequals(name, "Multiraft-Timeout")) head_.timeout = value;
     if (boost::beast::iequals(name, "Multiraft-Leader-Wait")) head_.leader_wait = value;
     if (boost::beast::iequals(name, "Multiraft-Reservation")) head_.reservation = value;
+    if (boost::beast::iequals(name, "Multiraft-Rerun")) head_.may_rerun = value == "true";
     if (boost::beast::iequals(name, "Multiraft-Purpose")) head_.claims_backup = value == "backup";
     if (boost::beast::iequals(name, "Multiraft-Heartbeat")) {
       head_.wants_heartbeats = value == "true";

@@ -71,7 +71,8 @@ Result<kv::Outcome> route_write(const Gate& gate, std::string_view key, const Sh
   }));
 }
 
-enum class Attempt : uint8_t { kFirst, kRetry };
+/// kRun is the first attempt of a commit whose function runs again if it fails.
+enum class Attempt : uint8_t { kFirst, kRun, kRetry };
 
 Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Transaction& transaction,
                                                uint64_t first_attempt, Attempt attempt,
@@ -81,6 +82,7 @@ Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Trans
       gate, transaction.writes() ? kWrites : kReads, [&](Router& router, auto done) {
         Caller caller = caller_of(router, first_attempt);
         caller.reservation = reservation;
+        caller.may_rerun = attempt == Attempt::kRun;
         router.transact(caller, transaction, clock.before(router, std::move(done)));
       });
   // That this attempt was refused says nothing about the earlier ones.
@@ -127,7 +129,7 @@ Result<KeyResult> transact_one(Keyspace& keys, KeyOperation write, const KeyWrit
 Result<KeyTransactionResult> TransactionCalls::commit(const kv::Transaction& transaction,
                                                       uint64_t first_attempt,
                                                       uint64_t reservation) const {
-  return route_transaction(gate_, transaction, first_attempt, Attempt::kFirst, reservation);
+  return route_transaction(gate_, transaction, first_attempt, Attempt::kRun, reservation);
 }
 
 }  // namespace library

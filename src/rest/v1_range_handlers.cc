@@ -194,6 +194,7 @@ void run_transaction(Call& call) {
       return send_problem(*call.exchange,
                           "Multiraft-Reservation must be the id that was sent to /v1/txn/refresh");
     }
+    call.caller.may_rerun = call.head.may_rerun;
     using Done = keyspace::Router::Done<service::WriteAnswer>;
     return call.context.router.transact(
         call.caller, request.transaction,

@@ -116,6 +116,14 @@ def test_RetryText_KeepsItsMarks_WhateverTheRetryingClientKnows(db, drivers, clu
     assert [item["value"] for item in db.scan(prefix=prefix)] == [b"1", b"1"]
 
 
+def test_Transact_AllowsARerun_AndNoOtherCallDoes(db, cluster, prefix):
+    for call, expected in ("transact", "true"), ("batch", None):
+        text = in_doubt(cluster.plan, db, call, steps=adds(prefix))
+        assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") == expected
+        db.call("retry", text=text)
+        assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") is None
+
+
 def test_Key_ThatManyTransactionsWrite_IsReportedByANode(db, cluster, prefix):
     def is_marked():
         replies = [db.begin("transact", steps=[step("put", prefix + b"a%d" % number, b""),

@@ -175,6 +175,23 @@ def test_LockedKey_IsNamed_AndNeedsNoLockOnceItIsMarked(across):
         assert set(pool.map(lambda _: write(contested=True), range(80))) == {None}
 
 
+def test_Transaction_ThatMayRunAgain_FailsAtALockedKey_WithoutEffects(across):
+    def write(rerun, **mark):
+        own, headers = f"a{uuid4()}", {"Idempotency-Key": str(uuid4()), "Multiraft-Rerun": rerun}
+        body = {"then": [put(own, "x"), {"put": {"key": across.b, "value": "x", **mark}}]}
+        first, retry = (across.node.ask("POST", "/v1/txn", body, headers) for _ in range(2))
+        assert first.status == 200 and retry.body == first.body, (first, retry)
+        if not first.json()["succeeded"]:
+            assert first.headers.get("Multiraft-Contested") == "1"
+            assert across.values(get(own)) == [None]
+        return first.json()["succeeded"]
+
+    with ThreadPoolExecutor(8) as pool:
+        eventually(lambda: not all(list(pool.map(write, ["true"] * 40))), "a failure")
+        assert all(pool.map(write, ["false"] * 40))
+        assert all(pool.map(lambda _: write("true", contested=True), range(40)))
+
+
 def test_Scan_BesideLocks_NeedsOnePage(cluster, across):
     index, stop = f"{across.b}/", threading.Event()
     across.results(*(put(f"{index}{n:02}", "") for n in range(40)))

@@ -36,6 +36,10 @@ struct Plan {
   Borders borders;
   bool fails_early = false;  ///< See kv::Step.
   uint64_t reservation = 0;  ///< See Caller.
+  /// At a lock, the transaction fails, so that its client makes that key its home.
+  bool declines_locked_key = false;
+  /// It has had a reservation, but its client has not marked a busy key.
+  bool lacks_mark = false;
 };
 
 /// Larger transactions gain little from saving two entries, and a conflict would waste more.

@@ -130,6 +130,12 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (end == Attempt::End::kConflict) note_contested(attempt_->contested_key());
     if (end == Attempt::End::kFenced && attempt_->is_short()) mode_ = Attempt::Mode::kShort;
     attempt_->is_short() ? drop() : release(nullptr);
+    // Each transaction in the line of a busy key takes several round trips, and delays the decide
+    // steps of all clients that know the key. With the key as its home it needs no lock at all.
+    if (end == Attempt::End::kConflict && contested_ && plan_->declines_locked_key) {
+      MR_COVERAGE("transaction fails so that a busy key becomes its home");
+      return reject({});
+    }
     if (end == Attempt::End::kConflict && (mode_ == Attempt::Mode::kInOrder || plan_->appends) &&
         can_read_parts(ranges_)) {
       return queue_for(contested, at_home);
@@ -147,6 +153,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       return each.key == key && each.kind != kv::Operation::Kind::kGet;
     });
     if (write != then.end()) contested_ = static_cast<uint32_t>(write - then.begin());
+  }
+
+  /// A reservation keeps a transaction from meeting any lock. Its busy key is probably one that it
+  /// reads and writes, and whose lock would last for two more rounds than a write at the home.
+  void note_reserved_key() {
+    for (const kv::Compare& compare : plan_->transaction.compares) {
+      if (contested_) return;
+      if (compare.kind == kv::Compare::Kind::kRevision) note_contested(compare.key);
+    }
   }
 
   bool has_contested_keys() const {
@@ -255,7 +270,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     looked(std::move(failure));
   }
 
-  /// The comparisons were false at some time since the request arrived. But a retry may have
+  /// Ends the transaction without effects. It may be the retry of one that was applied, and has
   /// changed the keys itself, so the home still has to look at the idempotency key.
   void reject(kv::Outcome failure) {
     MR_COVERAGE("transaction across ranges fails early");
@@ -572,6 +587,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void succeed(const RangeReply& reply) {
     ++shared_.completed;
     if (!outcome_.succeeded) ranges_.recent.note_contention(home_range(), ranges_.clock.now());
+    if (plan_->lacks_mark) note_reserved_key();
     outcome_.revision = outcome_of(reply).revision;
     done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome_), contested_}), reply.position},
             reply.range},

@@ -43,6 +43,13 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
   };
 }
 
+/// A mark on a counter does not count, because shared adds would not wait for each other anyway.
+bool has_busy_home(const Plan& plan) {
+  const auto home = std::ranges::find(plan.claims, plan.home, &kv::Claim::start);
+  return home != plan.claims.end() && home->mode == kv::LockMode::kWrite &&
+         std::ranges::any_of(plan.transaction.then, &kv::Operation::is_contested);
+}
+
 void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCaller::Done done) {
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
   // Only a decide step can append, and it needs an idempotency key.
@@ -68,6 +75,11 @@ void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCa
   plan->fails_early = can_read_parts(ranges) && transaction.writes() &&
                       !transaction.compares.empty() &&
                       std::ranges::all_of(transaction.otherwise, is_get);
+  if (!has_busy_home(*plan)) {
+    plan->lacks_mark = plan->reservation != 0;
+    plan->declines_locked_key = caller.may_rerun && plan->reservation == 0 &&
+                                transaction.otherwise.empty() && !transaction.token.empty();
+  }
   if (!plan->transaction.token.empty()) {
     done = look_up_after_failure(
         ranges, caller, transaction_request(plan->transaction, plan->bytes), std::move(done));

@@ -153,6 +153,7 @@ constexpr const char* kRequiredPoints[] = {
     "short attempt gives up on its home",
     "service: a read of missing keys is confirmed by the history",
     "service: read takes a turn",
+    "transaction fails so that a busy key becomes its home",
     "service: a transaction fails without a turn",
     "service: write meets a reservation",
     "service: a commit takes the place of its reservation",

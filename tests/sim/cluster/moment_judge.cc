@@ -144,7 +144,7 @@ std::string judge_call(const KeySpace& truth, const kv::Transaction& transaction
     }
     if (call.outcome && call.outcome->succeeded) return "LOST: a transaction is not applied";
   }
-  if (!call.outcome) return "";
+  if (!call.outcome || call.is_refused) return "";
   for (uint64_t moment = call.called; moment <= call.returned; ++moment) {
     if (is_explained_at(truth, transaction, call.outcome, moment)) return "";
   }

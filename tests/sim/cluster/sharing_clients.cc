@@ -32,6 +32,7 @@ struct SharingClients::Commit {
   Done done;
   uint64_t node = 0;
   uint64_t reservation = 0;
+  bool may_rerun = false;
   uint64_t first_attempt_ms = 0;  ///< 0: it is not retried.
   int attempts = 0;
   bool may_be_applied = false;
@@ -172,7 +173,8 @@ void SharingClients::update(Done done) {
   for (uint64_t gets = random_.chance(0.25) ? 2 : 0; gets > 0; --gets) {
     transaction.otherwise.push_back({SharedOperation::kGet, any_of(all_keys_)});
   }
-  send(transaction, std::move(done));
+  const bool may_rerun = transaction.otherwise.empty() && random_.chance(0.3);
+  send(transaction, std::move(done), 0, may_rerun);
 }
 
 void SharingClients::audit(Done done) {
@@ -202,14 +204,16 @@ void SharingClients::put_both(const std::string& home, const std::string& other,
   node_ = 0;
 }
 
-void SharingClients::send(kv::Transaction transaction, Done done, uint64_t reservation) {
+void SharingClients::send(kv::Transaction transaction, Done done, uint64_t reservation,
+                          bool may_rerun) {
   const std::string token = new_value();
   if (transaction.writes() && random_.chance(0.8)) transaction.token = token;
   attempt(std::make_shared<Commit>(Commit{{kv::encode_transaction(transaction), truth().moment()},
                                           machines_.now().ns,
                                           std::move(done),
                                           node_,
-                                          reservation}));
+                                          reservation,
+                                          may_rerun}));
 }
 
 void SharingClients::attempt(const std::shared_ptr<Commit>& commit) {
@@ -223,6 +227,7 @@ void SharingClients::attempt(const std::shared_ptr<Commit>& commit) {
     Caller caller = router.local_caller();
     caller.first_attempt_ms = commit->first_attempt_ms;
     caller.reservation = commit->reservation;
+    caller.may_rerun = commit->may_rerun;
     router.transact(caller, transaction, std::move(done));
   };
   calls_.call<service::WriteAnswer>(
@@ -271,6 +276,8 @@ void SharingClients::answered(const std::shared_ptr<Commit>& commit,
   }
   call.outcome = reply.value().outcome;
   call.returned = truth().moment();
+  // Such a failure only promises that nothing was applied.
+  call.is_refused = commit->may_rerun && !call.outcome->succeeded;
   record(call, commit->called_ns);
   // The response may have been lost. By now the transaction itself may have made its comparisons
   // false, or another one may have made them true.

@@ -69,7 +69,8 @@ class SharingClients {
   void pause(int64_t ns, std::function<void()> then);
 
   /// Gives most transactions that write an idempotency key.
-  void send(kv::Transaction transaction, Done done, uint64_t reservation = 0);
+  void send(kv::Transaction transaction, Done done, uint64_t reservation = 0,
+            bool may_rerun = false);
   void attempt(const std::shared_ptr<Commit>& commit);
   void answered(const std::shared_ptr<Commit>& commit,
                 const keyspace::Routed<service::WriteAnswer>& reply);

@@ -59,6 +59,7 @@ class Keys:
         self.is_urgent = False
         self.hook: Hook | None = None  # It gets the retry text before a write is sent.
         self._reservation = ""
+        self._is_run = False
 
     def pinned(self, is_urgent: bool = False) -> "Keys":
         """A copy whose reads and commits fail once the client has followed a replacement."""
@@ -66,10 +67,10 @@ class Keys:
         keys.replacements, keys.is_urgent = self.caller.cluster.replacements, is_urgent
         return keys
 
-    def reserved(self, reservation_id: str) -> "Keys":
-        """A copy for a run with a reservation. The calls that wait for it may hold all slots."""
+    def for_run(self, reservation_id: str) -> "Keys":
+        """A copy for a run of transact(). Those that wait for a reservation may hold all slots."""
         keys = copy.copy(self)
-        keys._reservation, keys.is_urgent = reservation_id, True
+        keys._reservation, keys.is_urgent, keys._is_run = reservation_id, bool(reservation_id), True
         return keys
 
     def with_hook(self, hook: Hook) -> "Keys":
@@ -332,6 +333,8 @@ class Keys:
         headers = {"Content-Type": "application/json"}
         if self._reservation:
             headers["Multiraft-Reservation"] = self._reservation
+        elif self._is_run:
+            headers["Multiraft-Rerun"] = "true"
         return Request(
             "POST",
             self.target("txn", {}),

@@ -27,9 +27,8 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]], is_local
         while True:
             if contention.keys.is_outdated():
                 contention = Contention(keys.pinned(), started_at)
-            began_at, pinned = now(), contention.keys
-            if contention.reservation:
-                pinned = pinned.reserved(contention.reservation.id)
+            began_at, reservation = now(), contention.reservation
+            pinned = contention.keys.for_run(reservation.id if reservation else "")
             run = Run(pinned, deadline, contention.refreshed, is_local)
             is_local, failure = False, None
             try:
