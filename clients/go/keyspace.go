@@ -30,7 +30,7 @@ type Keyspace struct {
 
 	hook        *RetryHook // A pointer, so that a Keyspace stays comparable.
 	reservation string     // Its id, during a run of a transaction that has one.
-	isRun       bool       // A failed commit makes Transact run its function again.
+	mayRerun    bool       // The first run of a transaction may fail instead of waiting for a lock.
 }
 
 func (k *Keyspace) inGroup(group string) *Keyspace {
@@ -51,9 +51,9 @@ func (k *Keyspace) pinnedTo(e epoch) *Keyspace {
 	return &pinned
 }
 
-func (k *Keyspace) forRun(reservation string) *Keyspace {
+func (k *Keyspace) forRun(reservation string, isFirst bool) *Keyspace {
 	run := *k
-	run.isRun, run.reservation = true, reservation
+	run.mayRerun, run.reservation = isFirst, reservation
 	return &run
 }
 

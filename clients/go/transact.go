@@ -64,8 +64,9 @@ func (k *Keyspace) transact(ctx context.Context, fn func(txn *Txn) error, consis
 		if k.caller.cluster.hasLeft(c.keyspace.epoch) {
 			c = contention{keyspace: k.pinned(), beganAt: startedAt}
 		}
-		txn := &Txn{ctx: ctx, keyspace: c.keyspace.forRun(c.reservationID), refreshed: c.refreshed,
-			reads: newReadSet(), positions: map[string]int{}, consistency: consistency}
+		txn := &Txn{ctx: ctx, keyspace: c.keyspace.forRun(c.reservationID, conflicts == 0),
+			refreshed: c.refreshed, reads: newReadSet(), positions: map[string]int{},
+			consistency: consistency}
 		consistency = linearizable
 		if conflicts > 0 {
 			txn.lastCommitAt = endsAt - margin

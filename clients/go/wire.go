@@ -165,7 +165,7 @@ func (k *Keyspace) txnRequest(body []byte, result *outcome) *request {
 	r.header, r.body, r.result = "Content-Type: application/json\r\n", body, result
 	if k.reservation != "" {
 		r.header += "Multiraft-Reservation: " + k.reservation + "\r\n"
-	} else if k.isRun {
+	} else if k.mayRerun {
 		r.header += "Multiraft-Rerun: true\r\n"
 	}
 	return r

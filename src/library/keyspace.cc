@@ -127,9 +127,10 @@ Result<KeyResult> transact_one(Keyspace& keys, KeyOperation write, const KeyWrit
 }  // namespace
 
 Result<KeyTransactionResult> TransactionCalls::commit(const kv::Transaction& transaction,
-                                                      uint64_t first_attempt,
-                                                      uint64_t reservation) const {
-  return route_transaction(gate_, transaction, first_attempt, Attempt::kRun, reservation);
+                                                      uint64_t first_attempt, uint64_t reservation,
+                                                      bool may_rerun) const {
+  return route_transaction(gate_, transaction, first_attempt,
+                           may_rerun ? Attempt::kRun : Attempt::kFirst, reservation);
 }
 
 }  // namespace library

@@ -85,11 +85,13 @@ Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
 class Run final : public OptimisticTransaction {
  public:
   /// `asked` is what has led to `known`.
-  Run(Keyspace& keys, Consistency consistency, keyspace::RefreshRequest asked, Refreshed known)
+  Run(Keyspace& keys, Consistency consistency, keyspace::RefreshRequest asked, Refreshed known,
+      bool may_rerun)
       : keys_(keys),
         calls_(keys),
         consistency_(consistency),
         asked_(std::move(asked)),
+        may_rerun_(may_rerun),
         known_(std::move(known)) {}
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
@@ -369,7 +371,8 @@ class Run final : public OptimisticTransaction {
       MR_RETURN_IF_ERROR(before_commit(encode_retry_text(commit, cluster->now, cluster->id)));
     }
     const uint64_t reservation = known_.is_reserved ? asked_.reservation->id : 0;
-    auto result = timed([&] { return calls_.commit(commit, cluster->now, reservation); });
+    auto result =
+        timed([&] { return calls_.commit(commit, cluster->now, reservation, may_rerun_); });
     note_refusal(result.status());
     if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && cluster->now != 0) {
       *retry_text = encode_retry_text(commit, cluster->now, cluster->id);
@@ -391,6 +394,7 @@ class Run final : public OptimisticTransaction {
   const TransactionCalls calls_;
   const Consistency consistency_;
   const keyspace::RefreshRequest asked_;
+  const bool may_rerun_;  ///< See Caller.
   Refreshed known_;  ///< Its `is_reserved` is cleared when the commit has ended the reservation.
   bool has_used_known_ = false;
   bool may_be_misled_ = false;
@@ -463,7 +467,8 @@ Status run_transaction(Keyspace& keys, const library::Function& function,
       const int64_t began_ms = timer.passed_ms();
       library::Run run(keys, std::exchange(consistency, Consistency::kLinearizable),
                        std::exchange(asked, {}).value_or(keyspace::RefreshRequest()),
-                       std::exchange(known, {}));
+                       std::exchange(known, {}),
+                       contention.conflicts() == 0 && timer.left_ms() > 0);
       auto status = run.finish(function(run), options.retry_text, before_commit);
       if (run.may_be_misled()) continue;
       if (status) return std::move(*status);

@@ -30,7 +30,7 @@ class TransactionCalls {
   void mark_contested(kv::Transaction& transaction) const;
   /// The transaction must be within the limits.
   Result<KeyTransactionResult> commit(const kv::Transaction& transaction, uint64_t first_attempt,
-                                      uint64_t reservation) const;
+                                      uint64_t reservation, bool may_rerun) const;
   Result<Refreshed> refresh(keyspace::RefreshRequest request) const;
   void release(uint64_t reservation, const std::vector<kv::Selector>& selectors) const;
 

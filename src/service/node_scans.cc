@@ -43,6 +43,7 @@ struct NodeService::PageRead {
           ? Effort::kSomeKeys
           : Effort::kPoolOnly;
   WholePage whole_page{};
+  bool is_peek = false;  ///< Its page is dropped, and must not count as the load of the range.
 };
 
 void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
@@ -98,7 +99,11 @@ Result<ScanAnswer> NodeService::fetch_page(const PageReadPtr& read, const Accoun
   ScanAnswer answer{std::move(*page), nullptr};
   size_t bytes = 0;
   for (const kv::KvItem& item : answer.page.items) bytes += item.key.size() + item.value.size();
-  count_read(read->group, query.start, bytes);
+  if (read->is_peek) {
+    admission::Meter::count(bytes);
+  } else {
+    count_read(read->group, query.start, bytes);
+  }
   answer.charge =
       MemoryCharge::take(account.memory(), bytes + answer.page.items.size() * sizeof(kv::KvItem));
   if (!answer.charge) return admission::no_memory();
@@ -153,7 +158,9 @@ void NodeService::expect_page_turns(GroupId range) {
 /// The local state shows whether the page needs a turn. That saves a follower the round trip for
 /// its permit, and lets the leader get its own while it waits for the turn.
 void NodeService::peek_at_page(PageReadPtr read, ScanDone done) {
+  read->is_peek = true;
   ScanDone peeked = [this, read, done = std::move(done)](const Reply<ScanAnswer>&) mutable {
+    read->is_peek = false;
     Selectors keys = read->whole_page.take_keys();
     if (!keys) return read_whole_page(std::move(read), std::move(done));
     expect_page_turns(read->group);

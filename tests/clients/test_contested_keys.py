@@ -5,7 +5,7 @@ import json
 
 import pytest
 from driver import step
-from fault_proxy import Fault, problem
+from fault_proxy import Fault, Message, problem
 from harness import eventually
 from test_retry_texts import in_doubt
 
@@ -122,6 +122,20 @@ def test_Transact_AllowsARerun_AndNoOtherCallDoes(db, cluster, prefix):
         assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") == expected
         db.call("retry", text=text)
         assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") is None
+
+
+def test_Transact_AllowsNoSecondRerun(db, cluster, prefix):
+    def fail_once(response):
+        if b'"succeeded":true' not in response.body:
+            return response
+        cluster.plan.edit_response = lambda later: later
+        failure = Message(response.head, b'{"succeeded":false,"results":[]}')
+        return failure.with_header("Content-Length", str(len(failure.body)))
+
+    cluster.plan.edit_response = fail_once
+    db.call("transact", steps=[step("put", prefix, b"")])
+    commits = [each for each in cluster.plan.key_requests() if b'"put"' in each.body]
+    assert [each.header("Multiraft-Rerun") for each in commits] == ["true", None]
 
 
 def test_Key_ThatManyTransactionsWrite_IsReportedByANode(db, cluster, prefix):

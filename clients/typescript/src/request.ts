@@ -46,8 +46,8 @@ export interface Limits {
   isRenewal?: boolean;
   /** The id of a reservation. Its calls need no slot, because those that wait may hold all. */
   reservation?: string;
-  /** The call belongs to a run of `transact`, which runs its function again if the commit fails. */
-  isRun?: boolean;
+  /** The first run of `transact` may fail instead of waiting for a lock. */
+  mayRerun?: boolean;
   /** The application does not wait for the call, so it must not keep the process alive. */
   isBackground?: boolean;
 }

@@ -197,10 +197,10 @@ export class Routes {
     return request;
   }
 
-  #txnRequest(body: Buffer | undefined, { reservation, isRun }: Limits): Request {
+  #txnRequest(body: Buffer | undefined, { reservation, mayRerun }: Limits): Request {
     const request = this.request("POST", "txn", "", "json");
     if (reservation) request.headers["Multiraft-Reservation"] = reservation;
-    else if (isRun) request.headers["Multiraft-Rerun"] = "true";
+    else if (mayRerun) request.headers["Multiraft-Rerun"] = "true";
     request.headers["Content-Type"] = "application/json";
     request.body = body;
     return request;

@@ -88,7 +88,8 @@ export class Transaction {
       for (let conflicts = 0; ; conflicts++) {
         if (contention.era !== caller.era) contention = new Contention(routes, startedAt);
         const { era, refreshed, reservation } = contention;
-        const limits = { signal, deadline, era, reservation: reservation?.id, isRun: true };
+        const mayRerun = conflicts === 0;
+        const limits = { signal, deadline, era, reservation: reservation?.id, mayRerun };
         const isLocal = options.local && conflicts === 0;
         const txn = new Transaction(routes, limits, refreshed, isLocal ? LOCAL : LINEARIZABLE);
         const beganAt = performance.now();

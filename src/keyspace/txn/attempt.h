@@ -40,6 +40,8 @@ struct Plan {
   bool declines_locked_key = false;
   /// It has had a reservation, but its client has not marked a busy key.
   bool lacks_mark = false;
+  /// Its client has marked the home, so a lock there would delay many others.
+  bool has_busy_home = false;
 };
 
 /// Larger transactions gain little from saving two entries, and a conflict would waste more.

@@ -129,15 +129,18 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     const Piece at_home = attempt_->at_home();
     if (end == Attempt::End::kConflict) note_contested(attempt_->contested_key());
     if (end == Attempt::End::kFenced && attempt_->is_short()) mode_ = Attempt::Mode::kShort;
-    attempt_->is_short() ? drop() : release(nullptr);
+    const bool was_short = attempt_->is_short();
+    was_short ? drop() : release(nullptr);
     // Each transaction in the line of a busy key takes several round trips, and delays the decide
     // steps of all clients that know the key. With the key as its home it needs no lock at all.
     if (end == Attempt::End::kConflict && contested_ && plan_->declines_locked_key) {
       MR_COVERAGE("transaction fails so that a busy key becomes its home");
       return reject({});
     }
-    if (end == Attempt::End::kConflict && (mode_ == Attempt::Mode::kInOrder || plan_->appends) &&
-        can_read_parts(ranges_)) {
+    // An attempt that begins would lock a busy home, and refuse the decide steps of all others.
+    if (end == Attempt::End::kConflict && can_read_parts(ranges_) &&
+        (mode_ == Attempt::Mode::kInOrder || plan_->appends ||
+         (was_short && plan_->has_busy_home && may_share_home() && stay_short()))) {
       return queue_for(contested, at_home);
     }
     retry_or_fail(end, error);

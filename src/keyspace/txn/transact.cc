@@ -75,7 +75,8 @@ void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCa
   plan->fails_early = can_read_parts(ranges) && transaction.writes() &&
                       !transaction.compares.empty() &&
                       std::ranges::all_of(transaction.otherwise, is_get);
-  if (!has_busy_home(*plan)) {
+  plan->has_busy_home = has_busy_home(*plan);
+  if (!plan->has_busy_home) {
     plan->lacks_mark = plan->reservation != 0;
     plan->declines_locked_key = caller.may_rerun && plan->reservation == 0 &&
                                 transaction.otherwise.empty() && !transaction.token.empty();

@@ -300,9 +300,8 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
 }
 
 /// A refusal makes a transaction take a slower way with longer locks. So the lock of a first
-/// attempt waits for the turn of a read, and if it is the only lock, also for one earlier
-/// transaction. The time limit breaks the deadlocks of the former, and ends the latter before most
-/// tickets are void.
+/// attempt waits for the turn of a read, and if its coordinator asks for that, also for one earlier
+/// transaction. The time limit breaks deadlocks, and ends the wait before most tickets are void.
 bool LockQueue::waits_briefly(const Range& range, const Entry& step) const {
   const LockLines::Request& request = step.place;
   if (!request.id || clock_.now() - step.arrival >= 2 * commit_allowance_ns()) return false;

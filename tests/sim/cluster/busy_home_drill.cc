@@ -30,16 +30,10 @@ class BusyHomeDrill {
     commits_in_window();
     const uint64_t undisturbed = commits_in_window();
     write(kBusyWriters, /*disturbs=*/true);
+    expect_half_of(undisturbed, "after one transaction has locked a busy home");
+    has_second_key_ = true;
     commits_in_window();
-    uint64_t best = 0;
-    for (int i = 0; i < kRecoveryWindows && 2 * best < undisturbed; ++i) {
-      best = std::max(best, commits_in_window());
-    }
-    if (2 * best < undisturbed) {
-      machines_.violate(
-          "SLOW: after one transaction has locked a busy home, its writers fall from " +
-          std::to_string(undisturbed) + " to " + std::to_string(best) + " commits");
-    }
+    expect_half_of(undisturbed, "with their own keys in two ranges beside a busy home");
     MR_COVERAGE("sim: a busy home is disturbed");
     is_writing_ = false;
     machines_.network().set_delay({});
@@ -49,6 +43,17 @@ class BusyHomeDrill {
   }
 
  private:
+  void expect_half_of(uint64_t undisturbed, const std::string& when) {
+    commits_in_window();
+    uint64_t best = 0;
+    for (int i = 0; i < kRecoveryWindows && 2 * best < undisturbed; ++i) {
+      best = std::max(best, commits_in_window());
+    }
+    if (2 * best >= undisturbed) return;
+    machines_.violate("SLOW: " + when + ", its writers fall from " + std::to_string(undisturbed) +
+                      " to " + std::to_string(best) + " commits");
+  }
+
   uint64_t commits_in_window() {
     machines_.pass(kRateWindowNs);
     return std::exchange(commits_, 0);
@@ -57,6 +62,7 @@ class BusyHomeDrill {
   void write(uint64_t writer, bool disturbs) {
     ++open_;
     const auto begin = [disturbs, own = "z/" + std::to_string(writer),
+                        second = has_second_key_ ? "y/" + std::to_string(writer) : "",
                         value = "busy" + std::to_string(++numbers_)](keyspace::Router& router,
                                                                      auto done) {
       const std::string own_value = value + "own";
@@ -66,6 +72,10 @@ class BusyHomeDrill {
                            .key = kBusyKey,
                            .value = value,
                            .is_contested = !disturbs}};
+      const std::string second_value = value + "second";
+      if (!second.empty()) {
+        transaction.then.push_back({kv::Operation::Kind::kPut, second, second_value});
+      }
       router.transact(router.local_caller(), transaction, std::move(done));
     };
     calls_.call<service::WriteAnswer>(
@@ -83,6 +93,7 @@ class BusyHomeDrill {
   uint64_t numbers_ = 0;
   uint64_t commits_ = 0;
   uint64_t open_ = 0;
+  bool has_second_key_ = false;
   bool is_writing_ = true;
   Lifetime lifetime_;
 };
@@ -105,6 +116,8 @@ void run_busy_home_drill(Machines& machines, Operators& operators, int64_t limit
   }
   RangeOrders orders(machines, operators, machines.settings());
   if (orders.range_of(std::string(kBusyKey)) == orders.range_of("z/")) return;
+  // If this fails, the two keys of a writer share a range, which is the easier case.
+  (void)orders.split_and_wait("z/", env::kSecond);
   BusyHomeDrill(machines, random).run(limit_ns);
   std::string missing;
   if (!operators.await_settled(limit_ns, missing)) machines.violate("STUCK: " + missing);

@@ -59,7 +59,7 @@ class Keys:
         self.is_urgent = False
         self.hook: Hook | None = None  # It gets the retry text before a write is sent.
         self._reservation = ""
-        self._is_run = False
+        self._may_rerun = False
 
     def pinned(self, is_urgent: bool = False) -> "Keys":
         """A copy whose reads and commits fail once the client has followed a replacement."""
@@ -67,10 +67,11 @@ class Keys:
         keys.replacements, keys.is_urgent = self.caller.cluster.replacements, is_urgent
         return keys
 
-    def for_run(self, reservation_id: str) -> "Keys":
+    def for_run(self, reservation_id: str, is_first: bool) -> "Keys":
         """A copy for a run of transact(). Those that wait for a reservation may hold all slots."""
         keys = copy.copy(self)
-        keys._reservation, keys.is_urgent, keys._is_run = reservation_id, bool(reservation_id), True
+        keys._reservation, keys.is_urgent = reservation_id, bool(reservation_id)
+        keys._may_rerun = is_first
         return keys
 
     def with_hook(self, hook: Hook) -> "Keys":
@@ -333,7 +334,7 @@ class Keys:
         headers = {"Content-Type": "application/json"}
         if self._reservation:
             headers["Multiraft-Reservation"] = self._reservation
-        elif self._is_run:
+        elif self._may_rerun:
             headers["Multiraft-Rerun"] = "true"
         return Request(
             "POST",

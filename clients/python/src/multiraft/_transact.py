@@ -28,7 +28,7 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]], is_local
             if contention.keys.is_outdated():
                 contention = Contention(keys.pinned(), started_at)
             began_at, reservation = now(), contention.reservation
-            pinned = contention.keys.for_run(reservation.id if reservation else "")
+            pinned = contention.keys.for_run(reservation.id if reservation else "", conflicts == 0)
             run = Run(pinned, deadline, contention.refreshed, is_local)
             is_local, failure = False, None
             try:
