@@ -118,9 +118,9 @@ def test_RetryText_KeepsItsMarks_WhateverTheRetryingClientKnows(db, drivers, clu
 
 def test_Transact_AllowsARerun_AndNoOtherCallDoes(db, cluster, prefix):
     for call, expected in ("transact", "true"), ("batch", None):
-        text = in_doubt(cluster.plan, db, call, steps=adds(prefix))
+        db.call(call, steps=adds(prefix))
         assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") == expected
-        db.call("retry", text=text)
+        db.call("retry", text=in_doubt(cluster.plan, db, call, steps=adds(prefix)))
         assert cluster.plan.key_requests()[-1].header("Multiraft-Rerun") is None
 
 
