@@ -219,6 +219,10 @@ void Attempt::answered(const Piece& piece, RangeReply reply) {
   if (!reply.is_ok()) return refused(piece, reply);
   kv::Outcome& outcome = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
   if (outcome.code == kv::ResultCode::kLocked) {
+    // The queue names the key, and puts the length of its line in the place of the revision.
+    const uint64_t rivals = outcome.results.empty() ? 0 : outcome.revision.value;
+    if (rivals < rivals_) return end_with(End::kConflict);
+    rivals_ = rivals;
     contested_ = piece;
     contested_key_ = outcome.results.empty() ? SharedBytes() : outcome.results.front().value;
     return end_with(End::kConflict);

@@ -95,6 +95,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const Piece& contested() const { return contested_; }
   /// The one among them at which it has stopped; empty if the range has not said that.
   std::string_view contested_key() const { return contested_key_.view(); }
+  /// How many other requests were in the line of that key.
+  uint64_t rivals() const { return rivals_; }
   /// For a short attempt: the keys that its decide step uses.
   const Piece& at_home() const { return at_home_; }
   /// After kLocked: the answer for the client, without its revision.
@@ -133,6 +135,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   service::KeyRange failed_range_;
   Piece contested_;
   SharedBytes contested_key_;
+  uint64_t rivals_ = 0;
 
   std::vector<kv::TxnPart> parts_;
   bool succeeded_ = true;

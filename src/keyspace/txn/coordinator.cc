@@ -40,6 +40,8 @@ namespace {
 
 /// After so many short attempts have failed, one that waits in ascending order ensures progress.
 constexpr int kShortAttemptsMax = 6;
+/// A report makes a client forget the key that it has marked, so a chance conflict is not enough.
+constexpr uint64_t kRivalsToMoveHome = 2;
 
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
@@ -127,7 +129,10 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     failed_range_ = attempt_->failed_range();
     const Piece contested = attempt_->contested();
     const Piece at_home = attempt_->at_home();
-    if (end == Attempt::End::kConflict) note_contested(attempt_->contested_key());
+    if (end == Attempt::End::kConflict &&
+        (!plan_->has_busy_home || attempt_->rivals() >= kRivalsToMoveHome)) {
+      note_contested(attempt_->contested_key());
+    }
     if (end == Attempt::End::kFenced && attempt_->is_short()) mode_ = Attempt::Mode::kShort;
     const bool was_short = attempt_->is_short();
     was_short ? drop() : release(nullptr);
@@ -394,6 +399,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       MR_COVERAGE("decide step has a void ticket");
       shared_.note_ticket_floor(outcome_.revision.value, ranges_.clock);
       release(nullptr);
+      end_own_reservation();
       if (!stay_short() && plan_->appends) return again(given_up());
       ++shared_.repeated;
       return start();

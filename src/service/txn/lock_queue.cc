@@ -276,7 +276,8 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
     const bool waits_in_order =
         place->command.may_wait && !(request.id && request.id->has_ticket());
     if (waits_in_order ? gives_way : !waits_briefly(range, *place)) {
-      kv::Outcome locked{.code = kv::ResultCode::kLocked, .revision = {}};
+      kv::Outcome locked{.code = kv::ResultCode::kLocked,
+                         .revision = kv::Revision(request.rivals())};
       if (const std::string* const key = request.awaited()) {
         locked.results.push_back({.value = SharedBytes::copy_of(*key)});
       }
