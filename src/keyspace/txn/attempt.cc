@@ -162,13 +162,10 @@ bool Attempt::may_counts_hold(const Piece& rest) const {
 }
 
 void Attempt::send(const Piece& piece) {
-  // The only lock step of a short attempt cannot deadlock, because its decide step never waits.
-  // Several steps can, until the leader ends their brief wait. With a busy home that is the smaller
-  // risk: the lock is often that of the client's previous transaction, and about to be finished.
-  // A leader of an older version would let a step wait until its ticket is void.
-  const bool is_only_step = open_.empty() && under_way_ == 0 && parts_.empty();
-  const bool waits_briefly = is_short() && (is_only_step || plan_->has_busy_home) &&
-                             plan_->reservation == 0 &&
+  // A lock is often that of the client's previous transaction, and about to be finished. So a short
+  // attempt waits briefly, although its steps in several ranges can deadlock for that long. A
+  // leader of an older version would let a step wait until its ticket is void.
+  const bool waits_briefly = is_short() && plan_->reservation == 0 &&
                              has_feature(ranges_.peers.cluster_version(), Feature::kContestedKeys);
   const bool waits = mode_ == Mode::kInOrder || waits_briefly;
   MR_ASSERT_MSG(mode_ != Mode::kInOrder || under_way_ == 0,
