@@ -1,6 +1,7 @@
 #pragma once
 // Lets writes that nobody waits for share the messages and the sync of their group's next write.
 
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 
