@@ -15,7 +15,7 @@ class Linger {
   /// A write lingers for one to two of these intervals. All groups of a node end their waits at the
   /// same moments, so that the remaining writes still share a sync.
   static constexpr int64_t kIntervalNs = 2 * env::kMillisecond;
-  /// With fewer writes under way at the worker, no other write is likely to come in time.
+  /// If the worker has fewer writes in progress, the next one is unlikely to come in time.
   static constexpr size_t kFromWrites = 8;
 
   enum class Verdict : uint8_t { kPropose, kWait, kStartTimer };
