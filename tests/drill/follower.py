@@ -68,6 +68,20 @@ class Follower:
         times = self.restorable().values()
         return bool(times) and datetime.datetime.fromisoformat(min(times)).timestamp() > moment
 
+    def await_point(self) -> float:
+        """The time of a restore point after this call. Any other time may lie in a gap."""
+        began = point = time.time()
+
+        def has_point() -> bool:
+            nonlocal point
+            self.require_running()
+            if times := self.restorable():
+                point = datetime.datetime.fromisoformat(times["keys"]).timestamp()
+            return point > began
+
+        wait_until(has_point, "the follower makes no restore point")
+        return point
+
     @contextlib.contextmanager
     def restored(self, *options: str) -> Iterator[Node]:
         """A new secure cluster of one node, whose certificate is from the former CA."""

@@ -227,7 +227,7 @@ class Rig:
 
     def finish(self) -> None:
         """Lets the applications check their final state, and then restores the backup."""
-        busy_at = time.time()
+        busy_at = self.follower.await_point() if self.follower else 0
         for application in self.applications:
             application.finish()
         self.wait_until(lambda: all(each.has_exited() for each in self.applications),
