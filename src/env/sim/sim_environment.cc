@@ -12,6 +12,8 @@ namespace multiraft::env {
 namespace {
 
 constexpr int kTasksUntilIdleMax = 1'000'000;
+/// Shorter times are added up, so that they do not multiply the steps of a run.
+constexpr int64_t kBusyNsMin = 500 * kMicrosecond;
 constexpr uint64_t kFnvPrime = 0x100000001b3;
 
 class NoNetwork final : public SimNetworkPort {
@@ -61,6 +63,9 @@ SimScheduler::~SimScheduler() { MR_ASSERT(executors_ == 0); }
 
 bool SimScheduler::step() {
   MR_ASSERT_MSG(running_ == nullptr, "a task cannot drive the scheduler it runs on");
+  while (!busy_.empty() && busy_.begin()->first.first <= clock_.now()) {
+    busy_.begin()->second->end_busy_time();
+  }
   if (const auto due = timers_->first(); due && due->when <= clock_.now()) {
     // If the machine's clock has slowed down since the timer was set, it is not due yet.
     const SimTimers::Timer& first = timers_->at(due->id);
@@ -85,7 +90,14 @@ void SimScheduler::run_until_idle() {
 bool SimScheduler::next_timer(MonotonicTime& when) const {
   const auto due = timers_->first();
   if (due) when = due->when;
-  return due.has_value();
+  if (busy_.empty()) return due.has_value();
+  const MonotonicTime free_at = busy_.begin()->first.first;
+  when = due ? std::min(when, free_at) : free_at;
+  return true;
+}
+
+void SimScheduler::spend(int64_t ns) {
+  if (running_ != nullptr) running_->unpaid_ns_ += ns;
 }
 
 void SimScheduler::advance(int64_t ns) {
@@ -164,6 +176,13 @@ void SimExecutor::set_frozen(bool frozen) {
   update_readiness();
 }
 
+void SimExecutor::end_busy_time() {
+  if (!busy_until_) return;
+  scheduler_.busy_.erase({*std::exchange(busy_until_, std::nullopt), number_});
+  scheduler_.timers_->executor_resumed();
+  update_readiness();
+}
+
 void SimExecutor::update_readiness() {
   const bool ready = !(posted_.empty() && deferred_.empty()) && !stands();
   if (std::exchange(ready_, ready) == ready) return;
@@ -197,6 +216,10 @@ void SimExecutor::run(Task&& task) {
   task();
   task = nullptr;
   scheduler_.running_ = before;
+  if (unpaid_ns_ >= kBusyNsMin && !busy_until_ && !stopped_) {
+    busy_until_ = scheduler_.clock_.now() + std::exchange(unpaid_ns_, 0);
+    scheduler_.busy_[{*busy_until_, number_}] = this;
+  }
   update_readiness();
 }
 
@@ -232,6 +255,7 @@ void SimExecutor::halt() {
   stopped_ = true;
   const std::deque<Task> posted = std::exchange(posted_, {});
   const std::deque<Task> deferred = std::exchange(deferred_, {});
+  end_busy_time();
   update_readiness();
   scheduler_.timers_->remove_all_of(*this);
 }

@@ -7,8 +7,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/prng.h"
@@ -76,6 +78,9 @@ class SimScheduler {
   bool run_until(const std::function<bool()>& done, int64_t limit_ns);
   /// When the next timer is due. False if there is none.
   bool next_timer(MonotonicTime& when) const;
+  /// The running task takes this much time: its executor then stands still for so long. No effect
+  /// outside of tasks.
+  void spend(int64_t ns);
   /// Number of tasks and timers that have run.
   uint64_t steps() const { return steps_; }
   /// A hash over which executor ran at what time, in every step so far.
@@ -90,6 +95,8 @@ class SimScheduler {
   uint64_t executors_created_ = 0;
   std::vector<SimExecutor*> ready_;  ///< Those that can run a task, in the order of their creation.
   SimExecutor* running_ = nullptr;
+  /// The executors that pay for their tasks, by the end of that time and their numbers.
+  std::map<std::pair<MonotonicTime, uint64_t>, SimExecutor*> busy_;
   const std::unique_ptr<SimTimers> timers_;
   uint64_t steps_ = 0;
   uint64_t trace_hash_ = 0;
@@ -123,8 +130,8 @@ class SimExecutor final : public Executor {
   void schedule(MonotonicTime when, Task task);
   /// A paused executor runs no tasks or timers, like a thread that is stuck in a write.
   void set_paused(bool paused);
-  /// True if it is paused, or its process is frozen.
-  bool stands() const { return paused_ || frozen_; }
+  /// True if it is paused or busy, or its process is frozen.
+  bool stands() const { return paused_ || frozen_ || busy_until_.has_value(); }
   /// Destroys all tasks without running them and accepts no more: the process ends.
   void halt();
   size_t queued() const { return posted_.size() + deferred_.size(); }
@@ -139,6 +146,7 @@ class SimExecutor final : public Executor {
   void set_frozen(bool frozen);
   /// Enters this executor in the scheduler's list of ready ones, or takes it out.
   void update_readiness();
+  void end_busy_time();
   void run_one();
   void run(Task&& task);
 
@@ -153,6 +161,8 @@ class SimExecutor final : public Executor {
   bool frozen_ = false;
   bool stopped_ = false;
   bool is_visited_ = false;
+  int64_t unpaid_ns_ = 0;
+  std::optional<MonotonicTime> busy_until_;
   /// The number of executors on its thread. Its address identifies that thread. Null: its own.
   size_t* sharers_ = nullptr;
   std::deque<Task> posted_;

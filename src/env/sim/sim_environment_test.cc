@@ -18,6 +18,21 @@ TEST(SimExecutor, PostedTasks_RunInOrder_AndOnlyWhenTold) {
   EXPECT_THAT(ran, ElementsAre(0, 1, 2));
 }
 
+TEST(SimExecutor, SpentTime_DelaysItsOwnTasksAndTimers_ButNoOtherExecutor) {
+  SimEnvironment env;
+  auto busy = env.start_executor("busy");
+  auto other = env.start_executor("other");
+  const MonotonicTime start = env.clock().now();
+  std::vector<int64_t> ran_at_ms;
+  const auto note = [&] { ran_at_ms.push_back((env.clock().now() - start) / kMillisecond); };
+  busy->post([&] { env.scheduler().spend(7 * kMillisecond); });
+  busy->post(note);
+  busy->run_at(start + kMillisecond, note);
+  other->run_at(start + 2 * kMillisecond, note);
+  env.advance(kSecond);
+  EXPECT_THAT(ran_at_ms, ElementsAre(2, 7, 7));
+}
+
 TEST(SimExecutor, DeferredTask_RunsAfterEverythingPosted) {
   SimEnvironment env;
   auto executor = env.start_executor("a");
