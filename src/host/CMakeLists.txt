@@ -18,7 +18,7 @@ mr_module(host
           worker/worker_takeovers.cc worker/snapshot_meter.cc request_gate.cc replica/replica_log.cc
           replica/replica_patience.cc replica/replica_weakness.cc worker/links.cc
           worker/log_merge.cc worker/node_logs.cc worker/spreader.cc worker/spreading.cc
-          worker/worker_log.cc
+          worker/worker_log.cc worker/wake_queue.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
   PRIVATE_DEPS mr_admission mr_wire mr_nodes)
 
@@ -44,7 +44,7 @@ mr_test(host_test REBINDS_PORTS
           worker/nursery_test.cc worker/slow_engine_test.cc worker/state_remover_test.cc
           worker/worker_count_test.cc replica/write_pace_test.cc
           replica/replica_backlog_test.cc replica/lag_gauge_test.cc worker/spreading_test.cc
-          worker/log_merge_test.cc
+          worker/log_merge_test.cc worker/wake_queue_test.cc
   DEPS mr_host_testing)
 
 # Whole hosts on simulated machines, whose processes end and start again.

@@ -82,6 +82,12 @@ class NodeHostImpl final : public NodeHost {
   std::optional<ReplicaGlance> glance(GroupId group) override {
     return gate_->is_open_for(group) ? node_.owner_of(group).glance(group) : std::nullopt;
   }
+  uint64_t steady_incarnation() const override {
+    return gate_->passes(GroupId(1)) ? node_.options.identity.incarnation | 1 : 0;
+  }
+  AwakeGroups awake_since(uint32_t worker, env::MonotonicTime since) override {
+    return node_.workers[worker]->awake_since(since);
+  }
   void resume_writes(GroupId group) override { node_.owner_of(group).resume_writes(group); }
   void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
     gate_->open_until(until, barred);

@@ -101,7 +101,11 @@ class NodeHost {
   virtual void inspect(GroupId group, Callback<void(ReadPermit)> done) {
     read(group, ReadMode::kLocal, std::move(done));
   }
-  // -- These two must be called in a task of their own on the group's worker.
+  /// Differs from that of every other process of this node. 0 while some replicas may not serve, so
+  /// that their glance() can change although they hibernate.
+  virtual uint64_t steady_incarnation() const { return 0; }
+  // -- These three must be called in a task of their own on the worker, or by the WriteGate.
+  virtual AwakeGroups awake_since(uint32_t /*worker*/, env::MonotonicTime /*since*/) { return {}; }
   /// Does not wake the replica. nullopt if there is none that may serve reads.
   virtual std::optional<ReplicaGlance> glance(GroupId) { return std::nullopt; }
   /// Asks the WriteGate and HostOptions::may_linger again about the writes that are waiting.

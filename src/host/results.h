@@ -66,12 +66,21 @@ struct ReplicaGlance {
   ReplicaId leader;  ///< 0 if it knows none.
   bool leads = false;
   // -- Only for a leader.
+  env::MonotonicTime leads_since;
   bool has_committed_in_term = false;
   bool hibernates = false;
   LogIndex last, commit;
   LogIndex applied;  ///< Of the state that readers see.
   const raft::ConfState* members = nullptr;
   StateMachine* state_machine = nullptr;
+};
+
+/// The replicas of one worker that may have changed since some time. All others have hibernated
+/// without interruption, so they have the same term, role, log and state as then.
+struct AwakeGroups {
+  std::vector<GroupId> groups;  ///< Ascending. It includes replicas that were removed.
+  /// The time is too long ago, so `groups` has all replicas, but none that were removed.
+  bool is_all = false;
 };
 
 struct ReplicaStatus {

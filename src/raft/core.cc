@@ -359,8 +359,12 @@ void Core::tick_leader() {
   }
   LeaderRole& leader = *leading();
   for (Progress& member : leader.progress) member.inflights.shrink();
-  if (heartbeat_elapsed_ >= config_.heartbeat_ticks) {
+  // Further heartbeats would only add to the work that keeps the responses waiting.
+  const bool skips_one =
+      leader.awaits_heartbeat_response && config_.delays != nullptr && config_.delays->is_behind();
+  if (heartbeat_elapsed_ >= (skips_one ? 2 : 1) * config_.heartbeat_ticks) {
     heartbeat_elapsed_ = 0;
+    leader.awaits_heartbeat_response = leader.progress.size() > 1;
     broadcast_heartbeats(leader);
   }
   // Repeats the proposal to leave a joint configuration. It may have been refused, for example

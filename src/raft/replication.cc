@@ -315,6 +315,7 @@ void Core::handle_heartbeat_response(const Message& message) {
   Progress* member = find_progress(leader->progress, message.from);
   if (member == nullptr) return;
   member->recent_active = true;
+  leader->awaits_heartbeat_response = false;
   const bool repeats_probe =
       config_.repeat_probes_empty && member->state() == ProgressState::kProbe && member->paused();
   member->unpause();

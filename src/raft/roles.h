@@ -71,6 +71,7 @@ struct LeaderRole {
   ReadRounds reads;
   /// From this round on, heartbeats offer to hibernate. 0: they do not.
   uint64_t hibernation_round = 0;
+  bool awaits_heartbeat_response = false;  ///< No member has responded to the last one.
 };
 
 using RoleState = std::variant<FollowerRole, PreCandidateRole, CandidateRole, LeaderRole>;

@@ -165,6 +165,8 @@ class NodeDelays {
   virtual ~NodeDelays() = default;
   /// Leaders and followers wait this much longer than usual for a replica on the node.
   virtual uint32_t grace_ticks(NodeId node) const = 0;
+  /// True while this replica's own thread is late, so that responses may wait there unread.
+  virtual bool is_behind() const { return false; }
 };
 
 /// Size of an entry in bytes as limits count it: payload plus fixed fields.

@@ -56,6 +56,8 @@ std::optional<ReplicaGlance> Replica::glance() const {
   glance.leader = core_->leader();
   glance.leads = core_->role() == raft::Role::kLeader;
   if (!glance.leads) return glance;
+  const bool is_announced = announced_.term == glance.term && known_leader() == replica();
+  glance.leads_since = is_announced ? announced_.at : services_.now();
   glance.has_committed_in_term = core_->committed_in_term();
   glance.hibernates = core_->hibernates();
   glance.last = core_->last_index();
@@ -176,7 +178,8 @@ void Replica::tick() {
   if (yields) yield_leadership();
   if (stalled && stall_lasts()) give_up_requests();
   hand_over_for_space();
-  core_->tick();
+  if (busy() || !reads_.empty()) scheduling.is_dormant = false;
+  if (!scheduling.is_dormant) core_->tick();
   tick_pace();
   writes_.shrink();
   // Most of ten thousand groups have nobody waiting.
@@ -188,7 +191,8 @@ void Replica::tick() {
 
 bool Replica::needs_ticks() const {
   if (apply_pace_.patient()) return true;  // The next write may be a lone one.
-  return core_->needs_ticks() || scheduling.active || !idle() || busy() || !reads_.empty();
+  return (core_->needs_ticks() && !scheduling.is_dormant) || scheduling.active || !idle() ||
+         busy() || !reads_.empty();
 }
 
 void Replica::stood_still() {
@@ -401,6 +405,7 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
   const ReplicaId leader_before = std::exchange(announced_.state, state).leader;
   services_.leadership_changed(*this, leader_before);
   announced_.term = core_->term();
+  announced_.at = services_.now();
   if (state.leader != raft::kNoReplica) ++announced_.leaders;
   if (state.leader != leader_before) write_pace_.begin(services_.now());
   if (state.leader != leader_before && state.leader == raft::kNoReplica) {

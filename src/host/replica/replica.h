@@ -185,8 +185,11 @@ class Replica {
 
   /// Its place in the lists of its worker and its lane, which maintain these fields.
   struct Scheduling {
-    bool ticking = true;            ///< Is in a slice of ReplicaTable.
-    bool active = false;            ///< To be visited in the next turn.
+    bool ticking = true;  ///< Is in a slice of ReplicaTable.
+    bool active = false;  ///< To be visited in the next turn.
+    /// It has had no message since the node started, and waits in the WakeQueue. Its election timer
+    /// stands still unless a client waits for it.
+    bool is_dormant = false;
     bool waiting_to_apply = false;  ///< Has entries to apply.
     bool applying = false;          ///< Has effects that the engine has not committed.
     LogIndex applying_after;        ///< The applied index before those effects.
@@ -347,6 +350,7 @@ class Replica {
     raft::SoftState state;  ///< To the listener, with the term.
     Term term;
     uint32_t leaders = 0;
+    env::MonotonicTime at;     ///< When `state` or `term` last changed.
     bool commit_soon = false;  ///< The members will soon hear the new commit index.
     bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
     bool is_weak = false;

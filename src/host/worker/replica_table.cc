@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/small_limits.h"
 #include "host/succession.h"
 
 namespace multiraft::host {
@@ -22,16 +23,45 @@ std::vector<Replica*>& ReplicaTable::slice_of(GroupId group) {
   return tick_slices_[succession_score(group, NodeId()) % kTickSlices];
 }
 
-void ReplicaTable::tick_next_slice() {
+void ReplicaTable::tick_next_slice(env::MonotonicTime now) {
   std::vector<Replica*>& slice = tick_slices_[next_slice_];
   next_slice_ = (next_slice_ + 1) % kTickSlices;
   // By index: the tick of one replica may bring others back into this slice.
   for (size_t i = 0, end = slice.size(); i < end; ++i) slice[i]->tick();
   for (Replica* replica : slice) {
     replica->scheduling.ticking = replica->needs_ticks();
-    if (!replica->scheduling.ticking) fell_asleep_.insert(replica->id());
+    if (replica->scheduling.ticking) continue;
+    fell_asleep_.insert(replica->id());
+    note_rest(replica->id(), now);
   }
   std::erase_if(slice, [](const Replica* replica) { return !replica->scheduling.ticking; });
+}
+
+/// With more events than replicas, a list of all replicas costs no more.
+void ReplicaTable::note_rest(GroupId group, env::MonotonicTime now) {
+  constexpr size_t kRestsMin = 256;
+  rests_.push_back({now, group});
+  while (rests_.size() > limit_of("rests of replicas", std::max(kRestsMin, size()))) {
+    rests_after_ = rests_.front().at;
+    rests_.pop_front();
+  }
+}
+
+AwakeGroups ReplicaTable::awake_since(env::MonotonicTime since) const {
+  AwakeGroups awake{.groups = {}, .is_all = since <= rests_after_};
+  if (awake.is_all) {
+    for (const Replica* replica : in_order_) awake.groups.push_back(replica->id());
+    return awake;
+  }
+  for (auto rest = rests_.rbegin(); rest != rests_.rend() && rest->at >= since; ++rest) {
+    awake.groups.push_back(rest->group);
+  }
+  for (const std::vector<Replica*>& slice : tick_slices_) {
+    for (const Replica* replica : slice) awake.groups.push_back(replica->id());
+  }
+  std::ranges::sort(awake.groups);
+  awake.groups.erase(std::ranges::unique(awake.groups).begin(), awake.groups.end());
+  return awake;
 }
 
 size_t ReplicaTable::ticking() const {
@@ -51,7 +81,7 @@ void ReplicaTable::add(std::unique_ptr<Replica> replica) {
   MR_ASSERT_MSG(added, "two replicas of one group");
 }
 
-std::unique_ptr<Replica> ReplicaTable::remove(GroupId group) {
+std::unique_ptr<Replica> ReplicaTable::remove(GroupId group, env::MonotonicTime now) {
   const auto found = replicas_.find(group.value);
   MR_ASSERT(found != replicas_.end());
   std::unique_ptr<Replica> replica = std::move(found->second);
@@ -62,6 +92,7 @@ std::unique_ptr<Replica> ReplicaTable::remove(GroupId group) {
   unfilled_.erase(group);
   stopped_.erase(group);
   removed_.push_back(group);
+  note_rest(group, now);
   for (std::vector<Replica*>* list : {&in_order_, &slice_of(group)}) {
     std::erase(*list, replica.get());
   }

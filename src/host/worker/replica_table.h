@@ -5,12 +5,15 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <array>
+#include <deque>
 #include <memory>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "env/clock.h"
 #include "host/replica/replica.h"
+#include "host/results.h"
 #include "host/stats.h"
 #include "multiraft/types.h"
 
@@ -30,7 +33,7 @@ class ReplicaTable {
   /// Sorted by group number, so that a simulation visits replicas in the same order every time.
   const std::vector<Replica*>& in_order() const { return in_order_; }
   /// Ticks one slice after the other. A replica that needs no ticks leaves its slice.
-  void tick_next_slice();
+  void tick_next_slice(env::MonotonicTime now);
   /// Puts the replica back into its slice, if it has left it.
   void resume_ticks(Replica& replica) {
     if (!std::exchange(replica.scheduling.ticking, true))
@@ -42,7 +45,7 @@ class ReplicaTable {
   bool interval_begins() const { return next_slice_ == 0; }
 
   void add(std::unique_ptr<Replica> replica);
-  std::unique_ptr<Replica> remove(GroupId group);
+  std::unique_ptr<Replica> remove(GroupId group, env::MonotonicTime now);
   void clear();
 
   /// Replica::known_leader() changed; it was `before`.
@@ -56,9 +59,17 @@ class ReplicaTable {
   void count(NodeId self, HostStats& stats);
   /// See NodeHost::take_progress().
   void take_progress(ProgressChanges& out);
+  /// Its cost follows the result, and not the number of replicas.
+  AwakeGroups awake_since(env::MonotonicTime since) const;
 
  private:
+  struct Rest {
+    env::MonotonicTime at;
+    GroupId group;
+  };
+
   std::vector<Replica*>& slice_of(GroupId group);
+  void note_rest(GroupId group, env::MonotonicTime now);
 
   absl::flat_hash_map<uint64_t, std::unique_ptr<Replica>> replicas_;
   std::vector<Replica*> in_order_;
@@ -67,6 +78,9 @@ class ReplicaTable {
   absl::flat_hash_map<uint64_t, absl::flat_hash_set<GroupId>> led_by_;  ///< By the leader's node.
   std::set<GroupId> unfilled_;                                          ///< Updated by count().
   std::set<GroupId> stopped_;
+  /// When replicas have left their slices. It has all such events after `rests_after_`.
+  std::deque<Rest> rests_;
+  env::MonotonicTime rests_after_{INT64_MIN};
   // -- Since the last take_progress().
   absl::flat_hash_set<GroupId> fell_asleep_;
   std::vector<GroupId> removed_;

@@ -80,13 +80,11 @@ void Worker::start() {
   node_.pulses.worker_is_well(index_, now());
   punctual_since_ = now();
   schedule_.start(options().heartbeat_ns);
-  // After a restart of all nodes no group has a leader. Elect soon, but at different times, so that
-  // ten thousand groups do not campaign at once (trap 48).
-  const int64_t spread_ns =
-      3 * options().heartbeat_ns + static_cast<int64_t>(replicas_.size()) * env::kMillisecond / 4;
   for (Replica* replica : replicas_.in_order()) {
-    replica->campaign_later(static_cast<int64_t>(random_.below(static_cast<uint64_t>(spread_ns))));
+    replica->scheduling.is_dormant = true;
+    wakes_.add(replica->id());
   }
+  wake_queued_groups();
 }
 
 void Worker::close() {
@@ -245,6 +243,7 @@ void Worker::tick() {
     lanes_.note_overload();
     punctual_since_ = now();
   }
+  liveness_.set_behind(late_ns > heartbeat_ns / 4);
   if (replicas_.interval_begins()) begin_interval();
   if (late_ns > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but
@@ -268,8 +267,9 @@ void Worker::tick() {
       // replica could tick faster than its promise to the leader allows (raft/lease.h).
       next_tick_ns = late_ns + slice_ns * (slices - i);
     }
-    replicas_.tick_next_slice();
+    replicas_.tick_next_slice(now());
   }
+  if (!wakes_.empty()) wake_queued_groups();
   if (!campaigns_.empty()) start_campaigns();
   // A late tick means that the worker has long tasks, and the turn would wait for more of them.
   if (late_ns > heartbeat_ns / 4 && !has_failed()) {

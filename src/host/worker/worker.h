@@ -37,6 +37,7 @@
 #include "host/worker/replica_table.h"
 #include "host/worker/schedule.h"
 #include "host/worker/shared_parts.h"
+#include "host/worker/wake_queue.h"
 #include "log/log.h"
 #include "nodes/liveness/pulse_watch.h"
 #include "transport/transport.h"
@@ -75,6 +76,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Result<ReplicaStatus> status(GroupId group) const;
   std::optional<ReplicaGlance> glance(GroupId group) const;
   void resume_writes(GroupId group);
+  AwakeGroups awake_since(env::MonotonicTime since) const { return replicas_.awake_since(since); }
   Result<std::vector<raft::Entry>> unapplied_entries(GroupId group) const;
   /// `through`: 0 at the first call, then the index that was applied at that call.
   void compact(GroupId group, LogIndex through, env::MonotonicTime deadline,
@@ -275,6 +277,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void start_campaigns();
   void exchange_pulses();
   void wake_groups_with(NodeId node);
+  void wake_queued_groups();
   void leaders_down(NodeId node);
   void leaders_silent(NodeId node);
   void call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64_t delay_ns);
@@ -341,6 +344,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   ReplicaTable replicas_;
   FormerStates former_states_;
   CampaignQueue campaigns_;
+  WakeQueue wakes_{options().election_ns};
   Schedule schedule_;
 
   bool has_started_ = false;

@@ -35,7 +35,36 @@ void Worker::exchange_pulses() {
 void Worker::wake_groups_with(NodeId node) {
   for (Replica* replica : replicas_.in_order()) {
     if (!replica->relies_on(node)) continue;
+    // A group that has lost its leader is unavailable, so it must not wait for idle ones.
+    const bool is_orphan = replica->core().role() != raft::Role::kLeader && is_silent(node);
+    if (replica->core().hibernates() && !is_orphan) {
+      wakes_.add(replica->id());
+      continue;
+    }
     replica->wake();
+    replicas_.resume_ticks(*replica);
+  }
+  wake_queued_groups();
+}
+
+void Worker::wake_queued_groups() {
+  wakes_.sweep(now(), [this](GroupId group) {
+    const Replica* const replica = replicas_.find(group);
+    return replica == nullptr || !replica->scheduling.ticking || replica->core().hibernates();
+  });
+  // After a restart of all nodes no group has a leader. Elect soon, but at different times, so that
+  // the members of a group do not compete (trap 48).
+  const auto at_once = static_cast<int64_t>(std::min(replicas_.size(), WakeQueue::kAwakeMax));
+  const int64_t spread_ns = 3 * options().heartbeat_ns + at_once * env::kMillisecond / 4;
+  while (const std::optional<GroupId> group = wakes_.next(now(), liveness_.is_behind())) {
+    Replica* const replica = replicas_.find(*group);
+    if (replica == nullptr) continue;
+    if (std::exchange(replica->scheduling.is_dormant, false)) {
+      replica->campaign_later(
+          static_cast<int64_t>(random_.below(static_cast<uint64_t>(spread_ns))));
+    } else {
+      replica->wake();
+    }
     replicas_.resume_ticks(*replica);
   }
 }

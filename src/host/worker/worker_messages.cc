@@ -90,6 +90,7 @@ void Worker::deliver(NodeId from, wire::GroupMessage message) {
   }
   // The time only spaces warnings, which is not worth a look at the clock for each message.
   if (!arrival_.accept(from, message, schedule_.tick_time())) return;
+  to->scheduling.is_dormant = false;
   to->step(std::move(inner));
 }
 

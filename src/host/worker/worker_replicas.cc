@@ -16,7 +16,7 @@ void Worker::add(std::unique_ptr<Replica> replica) {
 }
 
 std::unique_ptr<Replica> Worker::remove(GroupId group) {
-  std::unique_ptr<Replica> replica = replicas_.remove(group);
+  std::unique_ptr<Replica> replica = replicas_.remove(group, now());
   campaigns_.ended(group);
   schedule_.forget(*replica);
   replica->lane->forget(*replica);

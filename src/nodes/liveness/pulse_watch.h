@@ -35,6 +35,8 @@ class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
   /// The threads that the node uses. 0 if that is unknown, or if its pulses have recently been
   /// late.
   uint32_t threads_of(NodeId node) const;
+  bool is_behind() const override { return is_behind_; }
+  void set_behind(bool is_behind) { is_behind_ = is_behind; }
 
  private:
   struct Peer {
@@ -54,6 +56,7 @@ class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
 
   const uint32_t election_ticks_;
   std::map<NodeId, Peer> peers_;
+  bool is_behind_ = false;
 };
 
 }  // namespace multiraft::nodes
