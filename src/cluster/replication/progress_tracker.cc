@@ -35,17 +35,45 @@ bool ProgressTracker::update(const host::ProgressChanges& changes, env::Monotoni
   for (const host::ReplicaProgress& replica : changes.replicas) {
     const auto [entry, is_new] = replicas_.try_emplace(replica.group);
     Verdict verdict = assess(replica, now, entry->second);
+    excuse(replica, is_new, now, entry->second, verdict);
     changed = changed || is_new || verdict != entry->second.verdict;
     entry->second.verdict = std::move(verdict);
   }
+  has_started_ = true;
   return changed;
+}
+
+void ProgressTracker::excuse(const host::ReplicaProgress& replica, bool is_new,
+                             env::MonotonicTime now, Tracked& tracked, Verdict& verdict) const {
+  const bool was_well = std::exchange(tracked.was_well, verdict.caught_up);
+  constexpr env::MonotonicTime kOnceItHasState{INT64_MAX};
+  if (is_new && has_started_) tracked.excused_until = kOnceItHasState;
+  if (tracked.excused_until == kOnceItHasState && !replica.has_state) {
+    // Its leader reports that it needs a snapshot. A report of its own would outlast its promotion.
+    verdict.caught_up = !replica.stopped;
+    return;
+  }
+  if (tracked.excused_until == kOnceItHasState || (was_well && !verdict.has_leader)) {
+    tracked.excused_until = now + kElectionAllowedNs;
+  }
+  const bool is_new_leader = !verdict.copies.empty() && tracked.verdict.copies.empty();
+  // A member that really lags says so itself.
+  if (is_new_leader && has_started_) tracked.members_due_at = now + kElectionAllowedNs;
+  // A replica that hibernates is not reported again, so its grace would never end.
+  if (replica.hibernates || !replica.has_state || replica.stopped) return;
+  if (now < tracked.excused_until) verdict.has_leader = verdict.caught_up = true;
+  if (now >= tracked.members_due_at) return;
+  for (nodes::Copy& copy : verdict.copies) {
+    if (copy.state == nodes::CopyState::kBehind) copy.state = nodes::CopyState::kCurrent;
+  }
 }
 
 ProgressTracker::Verdict ProgressTracker::assess(const host::ReplicaProgress& replica,
                                                  env::MonotonicTime now, Tracked& tracked) {
   // Without a leader, the replica did not know how far its group had come. And a replica that
   // hibernates will not be reported again. In both cases an earlier index would hide a lag.
-  const bool starts_over = !tracked.verdict.has_leader || replica.hibernates;
+  const bool starts_over =
+      !std::exchange(tracked.had_leader, replica.has_leader) || replica.hibernates;
   if (starts_over) tracked.next_due = replica.group_commit;
   if (starts_over || now - tracked.advanced_at >= kLagAllowedNs) {
     tracked.due = std::exchange(tracked.next_due, replica.group_commit);

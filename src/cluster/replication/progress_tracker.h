@@ -18,6 +18,10 @@ class ProgressTracker {
   /// Under load every follower lacks the newest entries. So a replica only needs to have what was
   /// committed this long ago; the index that it must reach advances at this interval.
   static constexpr int64_t kLagAllowedNs = 1'500 * env::kMillisecond;
+  /// Some group of a large cluster is always being split or changing its leader. So a replica that
+  /// was well, or is new, counts as well for this long after it has lost its leader, and so do the
+  /// members of a new leader. Replicas get no such grace when their node starts.
+  static constexpr int64_t kElectionAllowedNs = 2'500 * env::kMillisecond;
 
   /// Returns true if the result of one of the other methods may have changed.
   bool update(const host::ProgressChanges& changes, env::MonotonicTime now);
@@ -39,13 +43,21 @@ class ProgressTracker {
     LogIndex due;  ///< What a replica must have now.
     LogIndex next_due;
     env::MonotonicTime advanced_at;
+    bool had_leader = false;
+    bool was_well = false;                         ///< Before any grace.
+    env::MonotonicTime excused_until{INT64_MIN};   ///< For the replica itself.
+    env::MonotonicTime members_due_at{INT64_MIN};  ///< While it leads.
     Verdict verdict;
   };
 
   static Verdict assess(const host::ReplicaProgress& replica, env::MonotonicTime now,
                         Tracked& tracked);
+  /// Hides what an election explains.
+  void excuse(const host::ReplicaProgress& replica, bool is_new, env::MonotonicTime now,
+              Tracked& tracked, Verdict& verdict) const;
 
   std::map<GroupId, Tracked> replicas_;
+  bool has_started_ = false;
 };
 
 }  // namespace multiraft::cluster

@@ -54,6 +54,46 @@ TEST_F(ProgressTrackerTest, ProbedMember_IsCurrentOnlyWhileItTakesPartInCommits)
   EXPECT_EQ(lead(30, 29), CopyState::kBehind);
 }
 
+TEST_F(ProgressTrackerTest, Election_IsReportedOnlyOnceItLasts) {
+  ASSERT_TRUE(follow(10, 10));
+  replica_.has_leader = false;
+  EXPECT_TRUE(follow(10, 10));
+  EXPECT_TRUE(follow(10, 10));
+  EXPECT_TRUE(tracker_.leaderless().empty());
+  EXPECT_FALSE(follow(10, 10));
+  EXPECT_EQ(tracker_.leaderless(), std::vector{GroupId(7)});
+}
+
+TEST_F(ProgressTrackerTest, ReplicaWithoutALeaderAtTheStart_IsReportedAtOnce) {
+  replica_.has_leader = false;
+  EXPECT_FALSE(follow(10, 10));
+}
+
+TEST_F(ProgressTrackerTest, TargetOfAMove_IsReportedOnlyIfItStaysBehindAfterItsSnapshot) {
+  tracker_.update({}, {});
+  replica_.has_state = replica_.has_leader = false;
+  for (int i = 0; i < 10; ++i) EXPECT_TRUE(follow(0, 0));
+  replica_.has_state = true;
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(follow(10, 5));
+  EXPECT_FALSE(follow(10, 5));
+}
+
+TEST_F(ProgressTrackerTest, LeaderJustAfterTheStart_GivesItsMembersTimeToo) {
+  replica_.has_leader = false;
+  ASSERT_FALSE(follow(10, 10));
+  replica_.has_leader = true;
+  member_.state = raft::ProgressState::kProbe;
+  EXPECT_EQ(lead(10, 0), CopyState::kCurrent);
+}
+
+TEST_F(ProgressTrackerTest, MemberOfANewLeader_IsBehindOnlyOnceItStaysProbed) {
+  ASSERT_TRUE(follow(10, 10));
+  member_.state = raft::ProgressState::kProbe;
+  EXPECT_EQ(lead(10, 0), CopyState::kCurrent);
+  EXPECT_EQ(lead(10, 0), CopyState::kCurrent);
+  EXPECT_EQ(lead(10, 0), CopyState::kBehind);
+}
+
 TEST_F(ProgressTrackerTest, MemberBeforeTheLogStart_NeedsASnapshotAtOnce) {
   lead(10, 10);
   replica_.first_index = LogIndex(50);
