@@ -16,7 +16,7 @@ const (
 	// While a member is down, a node needs over five seconds to find that a position is gone.
 	resumeTimeoutMin = 15 * time.Second
 
-	positionBytesMax = 4 << 20
+	positionBytesMax = 32 << 20
 	// A watch sends a longer position in the body of a POST.
 	watchHeaderBytesMax = 14 << 10
 )

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "keyspace/history/cut_messages.h"
+#include "keyspace/history/pin_batches.h"
 #include "keyspace/history/snapshot_census.h"
 
 using namespace multiraft;
@@ -17,6 +18,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (const auto reports = keyspace::decode_cut_reports(bytes)) {
     MR_ASSERT(keyspace::encode_cut_reports(*reports).view() == bytes);
+  }
+  if (const auto round = keyspace::decode_round_reports(bytes)) {
+    MR_ASSERT(keyspace::encode_round_reports(*round).view() == bytes);
+  }
+  if (const auto calls = keyspace::decode_pin_batch(bytes)) {
+    MR_ASSERT(keyspace::encode_pin_batch(*calls) == bytes);
   }
   if (const auto query = keyspace::decode_census_query(bytes)) {
     MR_ASSERT(keyspace::encode_census_query(*query) == bytes);

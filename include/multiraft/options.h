@@ -22,7 +22,8 @@ struct KeyspaceOptions {
   uint64_t cache_bytes = 64ULL << 20;
   /// Memory for the latest changes, from which watches can go on after an interruption.
   uint64_t watch_history_bytes = 32ULL << 20;
-  /// Larger ranges are split. 0: none is split because of its size.
+  /// Larger ranges are split. 0: none is split because of its size. The default grows with the
+  /// keyspace, from 1,024 ranges on and up to 4 GiB.
   uint64_t range_bytes_max = 128ULL << 20;
   /// Ranges with more operations per second are split. 0: none is split because of its load.
   uint64_t range_ops_per_second_max = 10'000;

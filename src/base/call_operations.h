@@ -34,7 +34,9 @@ namespace multiraft {
   X(kFeedsPrefix, 40)         \
   X(kWinningCut, 44)          \
   X(kCensus, 45)              \
-  X(kFence, 48)
+  X(kFence, 48)               \
+  X(kIncrementalCut, 49)      \
+  X(kPinBatch, 50)
 
 // Requests of the kinds kJoin and kAdmin. In a request of the kind kAdmin, kMembership is followed
 // by the position of the request in the variant cluster::AdminRequest.

@@ -84,6 +84,9 @@ enum class Feature : uint32_t {
   kKeptResults = 7,          ///< Moves of ranges do not displace the result of a node's removal.
   kContestedKeys = 7,        ///< A transaction can name its home, and share a turn at it.
   kSharedFeeds = 7,          ///< Applications create feeds, and workers share one by parts.
+  kIncrementalCuts = 7,      ///< A round of a cut concerns only the ranges that have been awake.
+  kPinBatches = 7,           ///< The pin commands for one node travel in one call.
+  kFeedSnapshots = 7,        ///< A slow consumer of a compact feed catches up to a snapshot.
   kSharedLog = 7,            ///< The workers of a node share one log.
 };
 

@@ -33,6 +33,8 @@ inline constexpr uint64_t kNodeIdMax = 0xffff'fffe;
 // The registry.
 inline constexpr size_t kNodesMax = 1'024;
 inline constexpr size_t kGroupsMax = 100'000;
+/// The boundaries of all ranges together, so that a position of all keys fits into a request.
+inline constexpr size_t kBoundariesBytesMax = 20 * kMiB;
 inline constexpr size_t kGroupMembersMax = 64;
 inline constexpr size_t kAddressBytesMax = 256;
 
@@ -78,9 +80,11 @@ inline constexpr size_t kSnapshotsSendingMax = 8;           ///< At a time, per 
 /// A snapshot stream is aborted if its receiver takes fewer bytes per second than this while
 /// nothing else delays it: an open snapshot keeps old versions in the engine and the log behind it.
 inline constexpr size_t kSnapshotRateMin = 64 * kKiB;
-inline constexpr size_t kSnapshotsReceivingMax = 8;     ///< At a time, including broken ones.
-inline constexpr size_t kSnapshotStreamsMax = 64;       ///< Streams that a node remembers.
-inline constexpr int64_t kSnapshotResumeSeconds = 30;   ///< Time to resume a broken stream.
+inline constexpr size_t kSnapshotsReceivingMax = 8;    ///< At a time, including broken ones.
+inline constexpr size_t kSnapshotStreamsMax = 64;      ///< Streams that a node remembers.
+inline constexpr int64_t kSnapshotResumeSeconds = 30;  ///< Time to resume a broken stream.
+/// That time grows by as much for each so many bytes that have arrived, to at most ten times.
+inline constexpr size_t kSnapshotResumeBytes = 128 * kMiB;
 inline constexpr int64_t kCatchUpSilenceSeconds = 300;  ///< Time without progress after a snapshot.
 static_assert(kProposalBytesMax + kMessageBytesMax < kFrameBytesMax);
 static_assert(kFrameBatchBytesTarget + kProposalBytesMax < kFrameBytesMax);

@@ -17,6 +17,7 @@ bool is_known_tag(uint16_t tag) {
     case CallTag::kWriteTenant:
     case CallTag::kSlowestParts:
     case CallTag::kCutWait:
+    case CallTag::kCheckpointAges:
       return true;
   }
   return false;

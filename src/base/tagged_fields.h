@@ -31,6 +31,7 @@ enum class CallTag : uint16_t {
   kWriteTenant = 5,                ///< host::Patience::tenant, in a forwarded write.
   kSlowestParts = 6,               ///< nodes::HistoryReport::slowest_parts, in a self-report.
   kCutWait = 7,                    ///< service::CutRequest::waited_ns, in a round of a cut.
+  kCheckpointAges = 8,             ///< nodes::CutReport::feeds, in a self-report.
 };
 
 /// `block` with one more field, whose tag must be higher than all tags in `block`. The caller must

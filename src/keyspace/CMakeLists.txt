@@ -16,11 +16,13 @@ mr_module(keyspace
           history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
           watch/merged_catch_up.cc watch/merged_checkpoints.cc watch/merged_feeds.cc
           watch/merged_scan.cc history/feed_consumers.cc history/feed_lookup.cc
-          history/feed_restarts.cc
+          history/feed_restarts.cc history/ledger_cache.cc history/pin_batches.cc
+          history/range_ledger.cc history/span_sweep.cc history/checkpoint_ages.cc
+          watch/merged_snapshots.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test
   SOURCES range_codec_test.cc router_test.cc watch/poll_messages_test.cc watch/watches_test.cc
-          history/cut_messages_test.cc history/feed_messages_test.cc
+          history/cut_messages_test.cc history/feed_messages_test.cc history/range_ledger_test.cc
   DEPS mr_keyspace mr_rest_testing mr_env_sim)
 mr_test(keyspace_txn_test SOURCES txn/model_test.cc DEPS mr_keyspace mr_kv_testing mr_env_sim)

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/feature.h"
 #include "base/tagged_fields.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
@@ -292,14 +293,17 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
     payload.tags = with_tagged(std::move(payload.tags), CallTag::kWriteTenant,
                                service::host_tenant_of(account.tenant()));
   }
-  peers.ask_within(
-      patience, call.asked, std::move(payload), timeout_ns,
-      [kind = request.kind, done = std::move(done)](Result<CallPayload> bytes) mutable {
-        if (!bytes) return done(bytes.status());
-        // A value waits for its client, and must not keep a whole frame alive.
-        if (kind != Kind::kWrite) bytes->body = std::move(bytes->body).trimmed();
-        done(decode_reply(kind, bytes->body));
-      });
+  auto decode = [kind = request.kind, done = std::move(done)](Result<CallPayload> bytes) mutable {
+    if (!bytes) return done(bytes.status());
+    // A value waits for its client, and must not keep a whole frame alive.
+    if (kind != Kind::kWrite) bytes->body = std::move(bytes->body).trimmed();
+    done(decode_reply(kind, bytes->body));
+  };
+  if (request.kind == Kind::kPin && has_feature(peers.cluster_version(), Feature::kPinBatches)) {
+    return pin_batches_.ask(patience, call.asked, std::move(payload), timeout_ns,
+                            std::move(decode));
+  }
+  peers.ask_within(patience, call.asked, std::move(payload), timeout_ns, std::move(decode));
 }
 
 RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {

@@ -11,6 +11,8 @@
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "keyspace/history/blocker_endings.h"
+#include "keyspace/history/ledger_cache.h"
+#include "keyspace/history/pin_batches.h"
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
 #include "keyspace/txn/forgets.h"
@@ -57,6 +59,7 @@ class RangeCaller : public RouterContext {
   Counter retries;
   Forgets forgets{*this};
   BlockerEndings blockers{*this};
+  LedgerCache ledgers{*this};
   /// For each home range, when the first decide step was sent since it last responded.
   std::map<GroupId, env::MonotonicTime> awaited_homes;
   RecentRanges recent;
@@ -101,6 +104,7 @@ class RangeCaller : public RouterContext {
   void fail(CallPtr call, service::Error error);
 
   RouteCache routes_;
+  PinBatches pin_batches_{*this};
   uint64_t next_id_ = 1;
   // -- Ordered, so that a simulation is repeatable.
   std::map<uint64_t, CallPtr> waiting_;  ///< For another node.

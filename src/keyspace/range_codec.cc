@@ -371,7 +371,7 @@ Result<RangeRequest> decode_request(const CallPayload& payload) {
   }
   request.kind = static_cast<Kind>(operation);
   io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
-             request.kind == Kind::kScan);
+             request.kind == Kind::kScan || request.kind == Kind::kChanges);
   io.require(!request.changes.names_feeds() || request.kind == Kind::kChanges);
   io.require(read_tagged(payload.tags, CallTag::kFenceToken, request.span.fence_token));
   io.require(request.span.fence_token == 0 || request.kind == Kind::kScan);

@@ -31,8 +31,9 @@ Router::Router(service::Service& service, Peers& peers, env::Executor& executor,
       groups_(*ranges_),
       server_(std::make_unique<PeerServer>(*ranges_)),
       cuts_(std::make_unique<Cuts>(*ranges_)),
-      watches_(std::make_unique<Watches>(context_, options.random, ranges_.get(), cuts_.get())),
       snapshots_(std::make_unique<Snapshots>(*ranges_, *cuts_)),
+      watches_(std::make_unique<Watches>(context_, options.random, ranges_.get(), cuts_.get(),
+                                         snapshots_.get())),
       feeds_(std::make_unique<Feeds>(*ranges_, *watches_)),
       own_scheduler_(options.scheduler == nullptr
                          ? std::make_unique<admission::Scheduler>(executor, clock)
@@ -85,6 +86,9 @@ void Router::serve(NodeId from, const CallPayload& request,
   if (is_poll(request.body.view())) return watches_->serve(from, request, std::move(done));
   if (is_cut_request(request.body.view()))
     return serve_cut_round(*ranges_, request, std::move(done));
+  if (is_pin_batch(request.body.view())) {
+    return serve_pin_batch(*server_, from, request, patience, std::move(done));
+  }
   if (is_census_query(request.body.view())) return serve_census(*ranges_, request, std::move(done));
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request.body)) {
     return done(answer_question(*shared, wall_time_of(clock()), request.body));
@@ -105,6 +109,7 @@ uint64_t Router::cuts() const { return cuts_->successes.value(); }
 uint64_t Router::failed_cuts() const { return cuts_->failures.value(); }
 void Router::report_stalls(nodes::CutReport& report) const {
   cuts_->stalls.report(context_.clock.now(), report);
+  cuts_->ages.report(context_.clock.now(), report);
 }
 
 }  // namespace multiraft::keyspace

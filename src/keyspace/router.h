@@ -250,8 +250,8 @@ class Router {
   GroupRouter groups_;
   const std::unique_ptr<PeerServer> server_;
   const std::unique_ptr<Cuts> cuts_;
-  const std::unique_ptr<Watches> watches_;
   const std::unique_ptr<Snapshots> snapshots_;
+  const std::unique_ptr<Watches> watches_;
   const std::unique_ptr<Feeds> feeds_;
   const std::unique_ptr<admission::Scheduler> own_scheduler_;
   std::unique_ptr<Sweeper> sweeper_;

@@ -1,5 +1,6 @@
 #include "keyspace/span_commands.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -12,7 +13,10 @@
 namespace multiraft::keyspace {
 namespace {
 
-constexpr size_t kSpanCommandsAtOnce = 128;
+/// Each command wakes a range, so no more are in flight than it takes to fill a round trip.
+constexpr size_t kNearbySpanCommands = 256;
+constexpr size_t kSpanCommandsAtOnce = 4'096;
+constexpr int64_t kRoundTripNsPerCommand = 50'000;
 
 class SpanSender : public std::enable_shared_from_this<SpanSender> {
  public:
@@ -27,7 +31,9 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
 
   void send_open() {
     if (std::exchange(is_sending_, true)) return;
-    while (!open_.empty() && under_way_ < limit_of("pin commands", kSpanCommandsAtOnce)) {
+    // The window is refilled by halves, so that the commands for one node can share a call.
+    const bool has_room = under_way_ <= window_ / 2;
+    while (has_room && !open_.empty() && under_way_ < window_) {
       SpanCommand command = std::move(open_.back());
       open_.pop_back();
       if (!failure_ || command.is_sent_after_failure) send(std::move(command));
@@ -75,6 +81,11 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
   Caller caller_;
   std::vector<SpanCommand> open_;
   Router::Done<kv::ResultCode> done_;
+  const size_t window_ = limit_of(
+      "pin commands",
+      std::min(kSpanCommandsAtOnce,
+               kNearbySpanCommands + static_cast<size_t>(ranges_.peers.time_limit_ns(0, 1) /
+                                                         kRoundTripNsPerCommand)));
   size_t under_way_ = 0;
   bool is_sending_ = false;
   std::optional<Routed<kv::ResultCode>> failure_;

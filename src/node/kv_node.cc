@@ -96,6 +96,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine,
     report.history = pin_keeper_.report();
     request_space_.describe(report);
     report.cuts.full_ranges = pin_keeper_.full_ranges();
+    watch_feed_.keep_dropped_keys(std::ranges::any_of(*node_.controller().view()->feeds(),
+                                                      &registry::FeedRecord::is_compact));
     if (!serves_keys_) return;
     for (const auto& router : routers_) router->report_stalls(report.cuts);
   };

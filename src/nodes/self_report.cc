@@ -50,10 +50,10 @@ CallPayload encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   visit_last_fields(report, io);
-  const SharedBytes tags =
-      with_tagged({}, CallTag::kShortHistoryBytes, report.history.short_bytes_max);
+  SharedBytes tags = with_tagged({}, CallTag::kShortHistoryBytes, report.history.short_bytes_max);
+  tags = with_tagged(tags, CallTag::kSlowestParts, report.history.slowest_parts);
   return {SharedBytes::copy_of(bytes),
-          with_tagged(tags, CallTag::kSlowestParts, report.history.slowest_parts)};
+          with_tagged(tags, CallTag::kCheckpointAges, report.cuts.feeds)};
 }
 
 std::optional<SelfReport> decode_self_report(const CallPayload& payload) {
@@ -76,6 +76,8 @@ std::optional<SelfReport> decode_self_report(const CallPayload& payload) {
   io.require(
       read_tagged(payload.tags, CallTag::kShortHistoryBytes, report.history.short_bytes_max));
   io.require(read_tagged(payload.tags, CallTag::kSlowestParts, report.history.slowest_parts));
+  io.require(read_tagged(payload.tags, CallTag::kCheckpointAges, report.cuts.feeds));
+  io.require(report.cuts.feeds.size() <= CutReport::kFeedsMax);
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);
   if (!in.complete()) return std::nullopt;

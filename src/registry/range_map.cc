@@ -69,6 +69,7 @@ void RangeMap::put(RangeEntry entry) {
   Chunks chunks = *chunks_;
   Place place{};
   if (chunks.empty()) {
+    boundary_bytes_ = entry.start.size();
     chunks.push_back(std::make_shared<const Chunk>(Chunk{std::move(entry)}));
     size_ = 1;
   } else {
@@ -78,6 +79,7 @@ void RangeMap::put(RangeEntry entry) {
       changed[place.entry] = std::move(entry);
     } else {
       const size_t at = found ? place.entry + 1 : 0;
+      boundary_bytes_ += entry.start.size();
       changed.insert(changed.begin() + static_cast<std::ptrdiff_t>(at), std::move(entry));
       ++size_;
     }
@@ -98,6 +100,7 @@ void RangeMap::erase(std::string_view start) {
   if (!find_place(start, place) || (*(*chunks_)[place.chunk])[place.entry].start != start) return;
   Chunks chunks = *chunks_;
   Chunk changed = *chunks[place.chunk];
+  boundary_bytes_ -= changed[place.entry].start.size();
   changed.erase(changed.begin() + static_cast<std::ptrdiff_t>(place.entry));
   --size_;
   // Merge chunks that have lost most of their entries, so that there are never many small ones.

@@ -32,6 +32,8 @@ class RangeMap {
   RangeMap();
 
   size_t size() const { return size_; }
+  /// The sum of the lengths of the first keys.
+  size_t boundary_bytes() const { return boundary_bytes_; }
   /// The range that contains the key; null if there is none.
   const RangeEntry* find(std::string_view key) const;
   /// The range that contains the key, or else the next one after it; null if there is none.
@@ -70,6 +72,7 @@ class RangeMap {
 
   std::shared_ptr<const Chunks> chunks_;
   size_t size_ = 0;
+  size_t boundary_bytes_ = 0;
 };
 
 }  // namespace multiraft::registry

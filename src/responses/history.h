@@ -110,6 +110,7 @@ struct Feed {
   std::optional<bool> created_by_user{};
   std::optional<std::vector<FeedPart>> parts{};
   std::optional<uint64_t> slowest_part{};
+  std::optional<uint64_t> checkpoint_age_seconds{};
 
   static void fields(auto& io, auto& self) {
     io(kText, "name", self.name);
@@ -134,6 +135,8 @@ struct Feed {
        "Present if its user has created it without the role operator. It ends with that user");
     io(kObject, "parts", self.parts, "Present if workers share it. They are numbered from 0");
     io(kCount, "slowest_part", self.slowest_part, "The part to which lag_seconds applies");
+    io(kCount, "checkpoint_age_seconds", self.checkpoint_age_seconds,
+       "The time since its consumer got a checkpoint, if a running node has sent one");
   }
 };
 

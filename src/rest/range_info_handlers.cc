@@ -49,8 +49,8 @@ bool hold_ranges(http::Exchange& exchange, const std::vector<service::KeyRange>&
   return hold_range_bytes(exchange, bytes, has_changed);
 }
 
-/// Finds the members and the leader of one range after the other, so that a long list does not
-/// start all lookups at once. The measurements then take one call to each leader.
+/// Finds the members and the leaders of the ranges, from the reports of the nodes as far as those
+/// name them. The measurements then take one call to each leader.
 class RangeList : public std::enable_shared_from_this<RangeList> {
  public:
   /// `page` has the fields of the response besides its ranges.
@@ -81,15 +81,25 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
       return;
     }
     if (described_ == ranges_.size()) return measure();
-    service_.group_info(
-        ranges_[described_].id,
-        [self = shared_from_this()](const service::Reply<service::GroupInfo>& reply) {
-          if (reply.is_ok() && !reply.value().leader && self->again_later()) return;
-          self->describe(reply.is_ok() ? reply.value() : service::GroupInfo());
-        });
+    // A new range is awaited alone, because the next ones are elected meanwhile.
+    const size_t count = is_after_split ? 1 : std::min(ranges_.size() - described_, kLookupsAtOnce);
+    found_.assign(count, {});
+    awaited_ = count;
+    for (size_t i = 0; i < count; ++i) {
+      service_.group_info(
+          ranges_[described_ + i].id,
+          [self = shared_from_this(), i](const service::Reply<service::GroupInfo>& reply) {
+            if (reply.is_ok() && !reply.value().leader && self->again_later()) return;
+            if (reply.is_ok()) self->found_[i] = reply.value();
+            if (--self->awaited_ > 0) return;
+            for (const service::GroupInfo& group : self->found_) self->describe(group);
+            self->next();
+          });
+    }
   }
 
  private:
+  static constexpr size_t kLookupsAtOnce = 256;
   static constexpr int kPausesMax = 100;
   static constexpr int64_t kPauseNs = 20 * env::kMillisecond;
 
@@ -106,7 +116,6 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
       page_.ranges.push_back(range_response(range, group));
       if (with_stats_ && group.leader) led_by_[group.leader].push_back(range.id);
     }
-    next();
   }
   void measure() {
     if (led_by_.empty()) return respond();
@@ -137,6 +146,8 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
   std::map<GroupId, size_t> places_;  ///< Where each range is in `page_`.
   std::map<NodeId, std::vector<GroupId>> led_by_;
   size_t described_ = 0;
+  std::vector<service::GroupInfo> found_;  ///< For the next ranges.
+  size_t awaited_ = 0;
   size_t unanswered_ = 0;
   bool is_held_ = false;
   bool with_stats_ = false;

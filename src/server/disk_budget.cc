@@ -15,6 +15,7 @@ using limits::kMiB;
 constexpr uint64_t kSmallDiskBytes = 1024 * kMiB;
 constexpr uint64_t kSegmentsKeptMax = 3;
 constexpr uint64_t kUsualSpares = 2;
+constexpr uint64_t kTableScaleMax = 8;
 /// Memtables above 16 MiB need a large disk, because level 0 and the next level hold eight of them
 /// each, and compacting these takes as much space again.
 constexpr uint64_t kLargeMemtableDivisor = 512;
@@ -51,7 +52,9 @@ DiskBudget disk_budget_for(uint64_t total, uint32_t workers, uint64_t memtable_b
       std::max(kUsualSpares, 4 * plan.write_buffer_bytes / limits::kLogSegmentBytes);
   plan.spares_max = static_cast<uint32_t>(std::min(inactive - plan.segments_kept, spares));
   plan.log_keep_bytes = share(total, 32, 1 * kMiB, 32 * kMiB);
-  plan.table_bytes = share(total, 24, 2 * kMiB, 32 * kMiB);
+  // Each file needs a descriptor, and a larger one makes each compaction longer.
+  plan.table_bytes =
+      share(total, 24, 2 * kMiB, 32 * kMiB) * std::min(disk_scale(total), kTableScaleMax);
   return plan;
 }
 

@@ -2,6 +2,7 @@
 // Sizes of files and buffers that fit the budgets of host/disk/disk_budgets.h, so that a node also
 // works on a small disk.
 
+#include <algorithm>
 #include <cstdint>
 
 namespace multiraft::server {
@@ -14,6 +15,12 @@ struct DiskBudget {
   uint64_t write_buffer_bytes = 0;
   uint64_t table_bytes = 0;
 };
+
+/// 1 for a disk below 1 TiB, and one more for each further 512 GiB. Table files and caches grow
+/// by this factor.
+inline uint64_t disk_scale(uint64_t total_bytes) {
+  return total_bytes == UINT64_MAX ? 1 : std::max<uint64_t>(total_bytes >> 39, 1);
+}
 
 /// How many workers a new state directory may have, so that their logs fit into their share.
 uint32_t workers_max_for_disk(uint64_t total_bytes);

@@ -15,6 +15,10 @@ void add_history(const node::KvNodeStats& kv, const service::Health& health, Fam
             &service::FeedHealth::history_bytes);
   each_feed("multiraft_feed_lag_seconds", "Age of the oldest unacknowledged change of a feed",
             &service::FeedHealth::lag_seconds);
+  each_feed(
+      "multiraft_feed_checkpoint_age_seconds",
+      "Time since the consumer of a feed got a checkpoint; 0 if no running node has sent one",
+      [](const service::FeedHealth& feed) { return feed.checkpoint_age_seconds.value_or(0); });
   each_feed("multiraft_feed_lost",
             "1 if a feed has lost changes and its consumer has no new copy yet",
             &service::FeedHealth::has_open_loss);

@@ -16,6 +16,8 @@ using limits::kMiB;
 using Size = BudgetRow::Size;
 
 constexpr uint64_t kSmallestNodeBytes = 512 * kMiB;
+/// A smaller node needs its memory for the work in progress.
+constexpr uint64_t kGrowingNodeBytesMin = 4'096 * uint64_t{kMiB};
 /// The largest request and its response need this much.
 constexpr uint64_t kRequestBytesMin = 160 * kMiB;
 constexpr uint64_t kParentBytesMin = 256 * kMiB;
@@ -115,11 +117,18 @@ uint64_t BudgetBytes::in_parent() const {
   return sum;
 }
 
-MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes, uint64_t memtable_bytes)
+MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes, uint64_t memtable_bytes,
+                       uint64_t disk_scale)
     : total_bytes_(total_bytes) {
   for (const BudgetRow& row : kBudgetTable) {
     bytes_[row.budget] =
         std::clamp(total_bytes / row.size.divisor, row.size.bytes_min, row.size.bytes_max);
+  }
+  if (total_bytes >= kGrowingNodeBytesMin) {
+    uint64_t& cache = bytes_[Budget::kBlockCache];
+    uint64_t& history = bytes_[Budget::kWatchHistory];
+    cache = std::min(cache * disk_scale, total_bytes / 3);
+    history = std::min(history * disk_scale, total_bytes / 16);
   }
   if (cache_bytes != 0) bytes_[Budget::kBlockCache] = cache_bytes;
   bytes_[Budget::kMemtables] = std::max(bytes_[Budget::kMemtables], kMemtablesMax * memtable_bytes);

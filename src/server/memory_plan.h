@@ -92,8 +92,10 @@ inline constexpr int kMemtablesMax = 3;
 class MemoryPlan {
  public:
   /// `cache_bytes` replaces the size of the block cache, unless it is 0. The budget of the
-  /// memtables grows if it has no room for memtables of `memtable_bytes`.
-  explicit MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes = 0, uint64_t memtable_bytes = 0);
+  /// memtables grows if it has no room for memtables of `memtable_bytes`. The caches of a node
+  /// with at least 4 GiB grow with `disk_scale` (disk_budget.h).
+  explicit MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes = 0, uint64_t memtable_bytes = 0,
+                      uint64_t disk_scale = 1);
 
   /// The size with which the budget is configured.
   uint64_t bytes(Budget budget) const { return bytes_[budget]; }

@@ -52,6 +52,19 @@ TEST(MemoryPlan, AllLimitsOfAllWorkers_FitIntoTheNode) {
   }
 }
 
+TEST(MemoryPlan, CachesGrowWithTheDisk_AndStillFitIntoTheNode) {
+  for (const uint64_t total : legal_sizes()) {
+    const MemoryPlan small(total);
+    const MemoryPlan large(total, 0, 0, /*disk_scale=*/16);
+    EXPECT_EQ(large.excess_bytes(), 0u) << total;
+    EXPECT_GE(large.bytes(Budget::kBlockCache), small.bytes(Budget::kBlockCache)) << total;
+    EXPECT_GE(large.bytes(Budget::kWatchHistory), small.bytes(Budget::kWatchHistory)) << total;
+  }
+  const uint64_t total = uint64_t{64} << 30;
+  EXPECT_GT(MemoryPlan(total, 0, 0, 16).bytes(Budget::kBlockCache),
+            2 * MemoryPlan(total).bytes(Budget::kBlockCache));
+}
+
 TEST(MemoryPlan, OneFullBudget_DoesNotUseUpTheParent) {
   for (const uint64_t total : legal_sizes()) {
     const MemoryPlan plan(total);

@@ -150,7 +150,8 @@ ABSL_FLAG(uint32_t, log_keep_mb, 0,
 ABSL_FLAG(uint32_t, log_segment_mb, 0,
           "size of a log file in MiB, 13 to 1024 (less means 13); 0: based on the disk size");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
-          "MiB of compressed data above which a range is split automatically; 0: never");
+          "MiB of compressed data above which a range is split automatically; 0: never. Only 128 "
+          "grows with the cluster, from 1,024 ranges on and up to 4 GiB");
 ABSL_FLAG(uint32_t, history_max_mb, 1024,
           "MiB of old values that one range keeps for snapshots and feeds, before it drops the "
           "oldest of them; 0: only the disk limits them");
@@ -578,9 +579,9 @@ std::string help_text() {
 
 std::string openapi_text() { return rest::openapi_text(MULTIRAFT_VERSION); }
 
-MemoryPlan memory_plan(const ServerOptions& options) {
+MemoryPlan memory_plan(const ServerOptions& options, uint64_t disk_scale) {
   return MemoryPlan(options.memory_bytes != 0 ? options.memory_bytes : env::memory_bytes(),
-                    options.cache_bytes, options.engine_buffer_bytes);
+                    options.cache_bytes, options.engine_buffer_bytes, disk_scale);
 }
 
 std::string memory_budgets_text(const ServerOptions& options) {

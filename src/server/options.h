@@ -114,6 +114,6 @@ std::string version_text();
 std::string openapi_text();
 std::string memory_budgets_text(const ServerOptions& options);
 
-MemoryPlan memory_plan(const ServerOptions& options);
+MemoryPlan memory_plan(const ServerOptions& options, uint64_t disk_scale = 1);
 
 }  // namespace multiraft::server

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -61,6 +62,13 @@ class ServerImpl final : public Server {
   node::KvNodeOptions kv_node_options();
   bool is_secure() const { return security_->mode() != security::Mode::kOff; }
   Status open_state();
+  /// At the first start, the state directory may not exist yet. 0 if its parent does not either.
+  uint64_t disk_bytes() const {
+    Result<env::SpaceInfo> space = env_.file_system().space(options_.state_dir);
+    if (!space)
+      space = env_.file_system().space(std::filesystem::path(options_.state_dir).parent_path());
+    return space ? space->total_bytes : 0;
+  }
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
     return plan_for_descriptors(
@@ -84,7 +92,7 @@ class ServerImpl final : public Server {
   ShutdownRequest& shutdown_request_;
   const std::function<bool(int64_t)> pause_;
   const uint64_t descriptors_max_ = env::raise_open_files_limit();
-  const MemoryPlan memory_ = memory_plan(options_);
+  const MemoryPlan memory_ = memory_plan(options_, disk_scale(disk_bytes()));
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1, memory_.memtable_bytes());
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();

@@ -4,7 +4,7 @@ mr_module(service
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          health/backup_health.h range_survey.h log_errors.h
-         service.h watch/change_history.h watch/watch.h watch/watch_dispatcher.h
+         service.h watch/change_history.h watch/dropped_keys.h watch/watch.h watch/watch_dispatcher.h
          txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
          txn/lock_waiters.h txn/stuck_lock.h txn/waste_shares.h
@@ -23,7 +23,7 @@ mr_module(service
           txn/queued_command.cc txn/refutation.cc
           txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           txn/lock_queue_turns.cc txn/lock_queue_weakness.cc txn/lock_budget.cc
-          fence_gate.cc
+          fence_gate.cc health/limit_health.cc watch/changed_since.cc watch/dropped_keys.cc
           loss_gate.cc trust_gate.cc
           forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)

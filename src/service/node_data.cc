@@ -23,6 +23,7 @@
 #include "service/store_guard.h"
 #include "service/trust_gate.h"
 #include "service/txn/lock_wait.h"
+#include "service/watch/changed_since.h"
 
 namespace multiraft::service {
 namespace {
@@ -331,7 +332,7 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
 
 // -- Cuts and feeds.
 
-void NodeService::take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) {
+void NodeService::take_part(CutRequest request, Callback<void(RoundReports)> done) {
   run_cut_stage(context_, executor_, std::move(request), std::move(done));
 }
 
@@ -342,6 +343,11 @@ void NodeService::read_changes(const Caller& caller, GroupId range, kv::ChangesR
           authorize(caller, range, {auth::Role::kReader, request.start, request.end})) {
     return done({*refused});
   }
+  request.snapshot = options.snapshot;
+  request.list_keys = [&feeds = *context_.watch_feed, range, after = request.after](
+                          Span keys, kv::Revision through) {
+    return list_changed_keys(feeds, range, keys, after, through);
+  };
   auto fetch = [request = std::move(request)](const Account& account, const kv::KvReader& reader,
                                               kv::ReadTier) -> Result<ChangesAnswer> {
     if (account.memory()->exhausted()) return admission::no_memory();

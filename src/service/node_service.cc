@@ -66,7 +66,10 @@ HealthFacts NodeServiceContext::health_facts() const {
   const env::MonotonicTime now = clock->now();
   HealthFacts facts{node, now, view, *reports,
                     list_known_nodes(*view, host->transport().nodes(), node, now)};
-  facts.registry_has_leader = registry_silence_ns() == 0;
+  // A handover is no outage. A node that has just started may never have known a leader.
+  constexpr int64_t kHandoverNs = env::kSecond;
+  facts.registry_has_leader =
+      registry_silence_ns() <= (now - started > 2 * kHandoverNs ? kHandoverNs : 0);
   facts.unix_ms = static_cast<uint64_t>(clock->wall_ns() / env::kMillisecond);
   facts.expects_backup = expect_backup_ns > 0 && now - started >= expect_backup_ns;
   facts.version_wait = controller->serving_gate().wait();
@@ -195,6 +198,23 @@ void NodeService::list_groups(GroupId from, size_t limit, Callback<void(Reply<Gr
   }
 }
 
+/// The only live member whose last report says that it leads the group, or 0.
+static NodeId reported_leader(const NodeServiceContext& context, GroupId group) {
+  const auto view = context.controller->view();
+  const registry::GroupRecord* const record = view->group(group);
+  if (record == nullptr) return {};
+  NodeId leader;
+  for (const registry::MemberRecord& member : record->members) {
+    const NodeId node = member.replica.node();
+    const auto entry = context.reports->find(node);
+    if (!entry || !entry->replication || !entry->replication->copies_of(group)) continue;
+    const nodes::Contact contact = context.host->transport().contact(node);
+    if (leader || !contact.connected || contact.last_failed > contact.last_heard) return {};
+    leader = node;
+  }
+  return leader;
+}
+
 void NodeService::describe_elsewhere(GroupId group, Callback<void(Reply<GroupInfo>)> done) {
   auto answer = [this, group, done = std::move(done)](NodeId leader) mutable {
     const auto view = context_.controller->view();
@@ -217,6 +237,10 @@ void NodeService::describe_elsewhere(GroupId group, Callback<void(Reply<GroupInf
   const bool registered = context_.controller->view()->group(group) != nullptr;
   const NodeId leader = registered ? finder_.likely_leader(group) : finder_.rumoured_leader(group);
   if (leader) return answer(leader);
+  // Gossip takes long to carry the leaders of many ranges, and asking would cost a call for each.
+  if (const NodeId reported = is_range_group(group) ? reported_leader(context_, group) : NodeId()) {
+    return answer(reported);
+  }
   context_.controller->find_leader(group, executor_, std::move(answer));
 }
 
@@ -337,6 +361,13 @@ void NodeService::create_group(const Caller& caller, GroupId group, std::vector<
 void NodeService::split_range(const Caller& caller, GroupId range, std::string key,
                               Callback<void(Reply<Done>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
+  if (context_.controller->view()->ranges().boundary_bytes() + key.size() >
+      limits::kBoundariesBytesMax) {
+    return done({Error{StatusCode::kConflict,
+                       "the boundaries of all ranges may have " +
+                           std::to_string(limits::kBoundariesBytesMax / limits::kMiB) +
+                           " MiB together: merge ranges, and split at shorter keys"}});
+  }
   context_.controller->split_range(
       range, std::move(key), executor_,
       [this, range, done = std::move(done)](Status status) mutable {

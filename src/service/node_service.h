@@ -156,7 +156,7 @@ class NodeService final : public Service, RangeHistory, PartReader {
   /// Where a read runs first, and in which queue of the worker it waits.
   enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
 
-  void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) override;
+  void take_part(CutRequest request, Callback<void(RoundReports)> done) override;
   uint64_t snapshot_bytes(uint64_t number) const override {
     return context_.snapshot_bytes(number);
   }

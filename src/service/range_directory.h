@@ -36,6 +36,8 @@ class RangeDirectory {
   virtual std::optional<KeyRange> find_below(std::string_view end) const = 0;
   /// Up to `limit` ranges in the order of their keys, from the one that contains `start` on.
   virtual std::vector<KeyRange> list(std::string_view start, size_t limit) const = 0;
+  /// The number of ranges; 0 if it is not known.
+  virtual size_t count() const { return 0; }
   /// The range with this number.
   virtual std::optional<KeyRange> get(GroupId id) const = 0;
 };

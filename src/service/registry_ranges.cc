@@ -32,6 +32,8 @@ std::optional<KeyRange> RegistryRanges::find_below(std::string_view end) const {
   return newer_of(view->ranges().find_below(end), hints_.find_below(end, clock_->now()));
 }
 
+size_t RegistryRanges::count() const { return controller_->view()->ranges().size(); }
+
 std::vector<KeyRange> RegistryRanges::list(std::string_view start, size_t limit) const {
   const auto view = controller_->view();
   std::vector<KeyRange> ranges;

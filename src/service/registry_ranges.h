@@ -21,6 +21,7 @@ class RegistryRanges final : public RangeDirectory {
   std::optional<KeyRange> find(std::string_view key) const override;
   std::optional<KeyRange> find_below(std::string_view end) const override;
   std::vector<KeyRange> list(std::string_view start, size_t limit) const override;
+  size_t count() const override;
   std::optional<KeyRange> get(GroupId id) const override;
 
  private:

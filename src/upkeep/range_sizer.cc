@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/range_size.h"
 #include "kv/kv_engine.h"
 #include "kv/pins/merge_limits.h"
 #include "kv/reader_of.h"
@@ -135,6 +136,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     const std::vector<ListedRange> listed = options_.ranges();
     slowdown_ = static_cast<int64_t>(
         std::min(1 + listed.size() / options_.ranges_per_slowdown, kSlowdownMax));
+    limits_.bytes_max = range_bytes_max_for(options_.limits.bytes_max, options_.count_ranges());
     ++round_;
     has_seen_writes_ = false;
     for (const auto& [id, version] : listed) {
@@ -166,7 +168,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   }
   bool is_light(const Traffic& traffic) const {
     return traffic.reads + traffic.writes < kQuietOps &&
-           !options_.limits.is_too_large(traffic.bytes * kQuietBytesDivisor);
+           !limits_.is_too_large(traffic.bytes * kQuietBytesDivisor);
   }
   void visit_next() {
     while (!waiting_.empty() && visits_ < kVisitsAtOnce) {
@@ -219,15 +221,16 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     const int64_t duration_ns = now - std::exchange(range.visited_at, now);
     Traffic traffic = meter_.take(id);
     range.is_quiet = is_light(traffic) && !reading.lacks_leader &&
-                     !options_.limits.is_too_large(reading.footprint.data_bytes);
+                     !limits_.is_too_large(reading.footprint.data_bytes);
     if (reading.leader != options_.node) return follow(id, reading);
     if (!range.policy || range.version != reading.version) {
-      range.policy = std::make_shared<SplitPolicy>(options_.limits);
+      range.policy = std::make_shared<SplitPolicy>(limits_);
       range.version = reading.version;
       traffic.keys.clear();  // They may belong to another range now.
     }
     range.footprint =
         footprint_with(options_.kept_history(id), reading, options_.history_bytes_max);
+    range.policy->set_bytes_max(limits_.bytes_max);
     range.policy->measured(reading.footprint.data_bytes, std::move(traffic), duration_ns);
     range.policy->wants_middle() ? find_middle(id, reading) : lead(id);
   }
@@ -286,7 +289,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       const auto found = ranges_.find(id);
       return found == ranges_.end() || !found->second.policy || !found->second.policy->has_middle();
     });
-    const uint64_t limit = options_.limits.bytes_max;
+    const uint64_t limit = limits_.bytes_max;
     const auto cannot_wait = [&](GroupId id) {
       return ranges_.at(id).policy->stats().size_bytes > limit + limit / kGatheringExcessDivisor;
     };
@@ -305,7 +308,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     stats_.erase(id);
     meter_.set_sampling(id, false);
     if (!options_.ask_if_full || !reading.leader ||
-        !options_.limits.is_too_large(reading.footprint.data_bytes)) {
+        !limits_.is_too_large(reading.footprint.data_bytes)) {
       meter_.set_full(id, false);
       return end_visit();
     }
@@ -317,6 +320,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   }
 
   const RangeSizerOptions options_;
+  SplitLimits limits_ = options_.limits;  ///< For this round.
   host::NodeHost& host_;
   const env::Clock& clock_;
   RangeMeter& meter_;

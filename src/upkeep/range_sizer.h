@@ -34,6 +34,8 @@ struct RangeSizerOptions {
   size_t ranges_per_slowdown = 250;
   /// The ranges that have a replica on this node.
   std::function<std::vector<ListedRange>()> ranges;
+  /// The number of ranges in the cluster, with which the default of `limits` grows.
+  std::function<size_t()> count_ranges = [] { return size_t{0}; };
   std::function<void(GroupId range, SplitOrder order, Callback<void(Status)> done)> split;
   /// Asks the leader whether the range is full; false without an answer. May be null.
   std::function<void(GroupId range, NodeId leader, Callback<void(bool)> done)> ask_if_full;

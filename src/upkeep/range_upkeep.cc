@@ -22,6 +22,7 @@ void RangeUpkeep::start(RangeSizerOptions options, host::NodeHost& host,
     return EntityRule{rule.delimiter, rule.depth};
   };
   options.ranges = std::bind_front(&RangeUpkeep::ranges_on, this, options.node);
+  options.count_ranges = [this] { return controller_->view()->ranges().size(); };
   options.split = std::bind_front(&RangeUpkeep::split, this);
   options.has_spare_node = [this](GroupId range) {
     const auto view = controller_->view();

@@ -39,6 +39,7 @@ class SplitPolicy {
 
   explicit SplitPolicy(SplitLimits limits) : limits_(limits), load_(limits.ops_per_s_max) {}
 
+  void set_bytes_max(uint64_t bytes_max) { limits_.bytes_max = bytes_max; }
   /// Adds the interval that has just ended, and the size at its end.
   void measured(uint64_t size_bytes, Traffic traffic, int64_t duration_ns);
   bool wants_samples() const { return load_.is_busy(); }

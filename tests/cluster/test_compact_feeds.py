@@ -1,8 +1,12 @@
 """Compact feeds, first copies and backlogs that keep their progress, and one consumer per feed."""
 
+import itertools
 import json
 import os
+import threading
+import time
 from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from bank import Bank
@@ -330,3 +334,38 @@ def test_Backlog_IsOnlyForTheFeedsUser(new_cluster: NewCluster) -> None:
     assert refusal_of(FeedCopy("shop", other).stream(node)) == (403, "forbidden")
     assert FeedCopy("shop", other).open(node, take_over=True).status == 403
     assert FeedCopy("shop", shop).catch_up(node) == []
+
+
+def test_ConsumerThatIsSlowerThanTheWriters_ReachesCheckpoints(new_cluster: NewCluster) -> None:
+    node = new_cluster(flags=STEADY).add(1).start().wait_ready()
+    keys, is_done = numbered("slow/", 200), threading.Event()
+    copy = new_consumer(node, "slow", compact=True)
+    put_all(node, keys, "0" * 20_000)
+    copy.catch_up(node)
+
+    def overwrite() -> None:
+        """Each pass goes through the keys in their order."""
+        for version in itertools.takewhile(lambda _: not is_done.wait(0.05), itertools.count(1)):
+            put_all(node, keys, str(version).zfill(20_000))
+
+    with ThreadPoolExecutor(1) as pool, copy.stream(node, checkpoint="1s") as events:
+        writer = pool.submit(overwrite)
+        try:
+            began, checkpoints = time.monotonic(), 0
+            for event in events:
+                assert time.monotonic() < began + 120, "the consumer gets no checkpoint"
+                if event.kind == "put":
+                    copy.apply(event)
+                    time.sleep(0.003)
+                elif event.kind == "checkpoint":
+                    versions = [int(copy.keys[key].lstrip("0") or 0) for key in keys]
+                    assert versions == sorted(versions, reverse=True)
+                    assert versions[0] - versions[-1] <= 1
+                    checkpoints += time.monotonic() > began + 8
+                if checkpoints == 2:
+                    break
+        finally:
+            is_done.set()
+        writer.result()
+        assert checkpoints == 2
+        eventually(lambda: "checkpoint_age_seconds" in copy.status(node), "the age of a checkpoint")

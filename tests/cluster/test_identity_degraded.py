@@ -23,8 +23,9 @@ UNCONFIRMED = "Multiraft-Unconfirmed-Nodes"
 # In these states node 3 cannot follow the registry.
 BEHIND = {"disk_stalled", "disk_low"}
 # Only a cluster of an old release has this problem, and it cannot revoke certificates.
-# tests/compat/test_old_clusters.py removes a user there.
-CODES = [code for code in problem_codes() if code != "version_too_low"]
+# tests/compat/test_old_clusters.py removes a user there. test_many_ranges.py causes `limit_near`,
+# which needs thousands of ranges and affects no request.
+CODES = [code for code in problem_codes() if code not in ("version_too_low", "limit_near")]
 
 
 def new_token(node: Any, user: str) -> Any:

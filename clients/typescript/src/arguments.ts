@@ -56,7 +56,7 @@ export function checkEtag(name: string, etag: string): string {
 
 /** A position is sent in a header, so a line break must not get through. */
 export function checkPosition(position: string) {
-  const fits = typeof position === "string" && position.length > 0 && position.length <= 4 << 20;
+  const fits = typeof position === "string" && position.length > 0 && position.length <= 32 << 20;
   if (!fits || /[^!-~]/.test(position)) {
     throw invalid("position must be the unchanged position of an event or a snapshot");
   }

@@ -56,7 +56,7 @@ test("a stream that breaks at any byte delivers each change once", async (t) => 
 });
 
 test("a feed keeps a binary span and the longest position", async (t) => {
-  const long = `h:${"2".repeat((4 << 20) - 2)}`;
+  const long = `h:${"2".repeat((32 << 20) - 2)}`;
   const node = await startHistoryNode(t, {
     [FEED]: json({ start_base64: "/w==", compact: false }),
     "GET /v1/kv": json({ items: [] }),

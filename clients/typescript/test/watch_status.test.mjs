@@ -54,7 +54,7 @@ test("a watch has its given position before a node has sent an event", async (t)
 test("a position that is gone or malformed fails the opening", async (t) => {
   const db = connect(t, await startHistoryNode(t, { "GET /v1/watch": refusal(410, "compacted") }));
   await assert.rejects(db.watch({ position: "h:5" }).ready, Compacted);
-  for (const position of ["", "a b", "é", 5, null, "1".repeat((4 << 20) + 1)]) {
+  for (const position of ["", "a b", "é", 5, null, "1".repeat((32 << 20) + 1)]) {
     assert.throws(() => db.watch({ position }), InvalidRequest);
   }
   assert.throws(() => db.watch({ position: "h:5", initial: true }), InvalidRequest);

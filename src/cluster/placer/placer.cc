@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/feature.h"
+#include "base/range_size.h"
 #include "cluster/placer/placement_commands.h"
 #include "registry/single_voter.h"
 #include "registry/targets.h"
@@ -39,7 +40,9 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   // Even a partial restore, which does not hold placement, may be about to fill the empty ranges.
   options.merge_tiny = given.merges_tiny && !view.unfinished_restore();
   options.tiny_after_ms = to_ms(given.tiny_after_ns);
-  if (given.range_bytes_max != 0) options.range_bytes_max = given.range_bytes_max;
+  if (given.range_bytes_max != 0) {
+    options.range_bytes_max = range_bytes_max_for(given.range_bytes_max, view.ranges().size());
+  }
   return options;
 }
 

@@ -13,6 +13,7 @@ constexpr int kHoldDoublingsMax = 14;
 constexpr size_t kShortestHoldNs = 250'000;
 /// Between nearby nodes, a step takes as long as the disks do.
 constexpr int64_t kGraceNsMin = 10 * env::kMillisecond;
+constexpr int64_t kRepairNsMin = 40 * env::kMillisecond;
 constexpr int64_t kFirstDrainNs = 250 * env::kMillisecond;
 
 }  // namespace
@@ -30,6 +31,8 @@ CutLimits CutPace::limits_for(const Demand& demand) const {
       std::max(demand.may_hold_long ? kHoldNsMax : kUserHoldNsMax, 8 * trip_ns);
   CutLimits limits{.hold_ns = std::min(first_ns << doublings, hold_ns_max)};
   limits.drain_ns = std::max(limits.hold_ns, 6 * trip_ns);
+  // The child of a split needs a flush, an election and a commit before it can report.
+  limits.repair_ns = std::min(std::max(kRepairNsMin << doublings, 6 * trip_ns), hold_ns_max);
   if (demand.ends_transactions || short_drains_ >= kPatientDrains) {
     static_assert(16 * kRoundTripNsMax <= kWinningStageNsMax);
     limits.grace_ns = std::max(kGraceNsMin, 2 * trip_ns);

@@ -11,7 +11,8 @@ namespace multiraft::keyspace {
 struct CutLimits {
   int64_t hold_ns = 0;
   int64_t drain_ns = 0;
-  int64_t grace_ns = 0;  ///< See service::CutRequest.
+  int64_t grace_ns = 0;   ///< See service::CutRequest.
+  int64_t repair_ns = 0;  ///< For the ranges that a stage must repeat.
 };
 
 class CutPace {

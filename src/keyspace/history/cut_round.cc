@@ -18,34 +18,9 @@ constexpr int64_t kCutResponseNs = env::kSecond;
 constexpr int64_t kCutResponseNsPerRange = 100'000;
 constexpr size_t kRangesListedAtOnce = 64;
 
-class Gathering {
- public:
-  Gathering(size_t nodes, Callback<bool(const RangeReports&)> is_enough,
-            Callback<void(RangeReports)> done)
-      : open_(nodes), is_enough_(std::move(is_enough)), done_(std::move(done)) {}
-
-  void take(RangeReports reports) {
-    if (!done_) return;
-    const bool has_news = !reports.empty();
-    std::ranges::move(reports, std::back_inserter(reports_));
-    if (--open_ > 0 && !(has_news && is_enough_ && is_enough_(reports_))) return;
-    end();
-  }
-  void end() {
-    is_enough_ = nullptr;
-    if (done_) std::exchange(done_, nullptr)(std::move(reports_));
-  }
-
- private:
-  size_t open_;
-  Callback<bool(const RangeReports&)> is_enough_;
-  Callback<void(RangeReports)> done_;
-  RangeReports reports_;
-};
-
 /// The leaders end the transactions themselves, which saves a round trip to the cut's coordinator.
 void take_part_here(RangeCaller& ranges, service::CutRequest request,
-                    Callback<void(RangeReports)> done) {
+                    Callback<void(service::RoundReports)> done) {
   request.end_blockers = [&ranges](std::vector<service::Blocker> blockers) {
     ranges.blockers.end(std::move(blockers));
   };
@@ -108,39 +83,37 @@ std::optional<std::string> first_gap(const std::vector<const service::RangeRepor
   return *next;
 }
 
-void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, RangesByNode nodes,
-                   Callback<bool(const RangeReports&)> is_enough,
-                   Callback<void(RangeReports)> done) {
-  service::RangeHistory* const here = ranges.service.range_history();
-  std::erase_if(nodes, [&](const auto& each) {
-    const bool is_here = each.first == ranges.service.node();
-    return ranges.is_stopped() || (is_here ? here == nullptr : ranges.peers.is_silent(each.first));
-  });
-  const auto all = std::make_shared<Gathering>(nodes.size(), std::move(is_enough), std::move(done));
-  int64_t ranges_max = 0;
-  for (const auto& node : nodes)
-    ranges_max = std::max<int64_t>(ranges_max, std::ssize(node.second));
-  const int64_t timeout_ns = request.hold_ns + kCutResponseNs + ranges_max * kCutResponseNsPerRange;
+void ask_for_round(RangeCaller& ranges, NodeId node, service::CutRequest request,
+                   size_t range_count, Callback<void(std::optional<service::RoundReports>)> done) {
+  using Reports = std::optional<service::RoundReports>;
+  const auto once = [waiting = std::make_shared<decltype(done)>(std::move(done))](Reports reports) {
+    if (*waiting) std::exchange(*waiting, nullptr)(std::move(reports));
+  };
+  const bool is_here = node == ranges.service.node();
+  const bool is_away = ranges.is_stopped() || (is_here ? ranges.service.range_history() == nullptr
+                                                       : ranges.peers.is_silent(node));
+  const int64_t timeout_ns =
+      request.hold_ns + kCutResponseNs + static_cast<int64_t>(range_count) * kCutResponseNsPerRange;
   // This also ends the round if the router stops, or another worker of this node hangs.
-  ranges.later(nodes.empty() ? 0 : ranges.peers.time_limit_ns(timeout_ns, 2),
-               [all] { all->end(); });
-  for (auto& node : nodes) {
-    service::CutRequest part = request;
-    part.ranges = std::move(node.second);
-    if (node.first == ranges.service.node()) {
-      take_part_here(ranges, std::move(part),
-                     [all](RangeReports own) { all->take(std::move(own)); });
-      continue;
-    }
-    CallPayload payload(encode_cut_request(part),
-                        with_tagged({}, CallTag::kCutWait, part.waited_ns));
-    ranges.peers.ask(node.first, std::move(payload), timeout_ns,
-                     [all](const Result<CallPayload>& answer) {
-                       std::optional<RangeReports> reports;
-                       if (answer) reports = decode_cut_reports(answer->body.view());
-                       all->take(std::move(reports).value_or(RangeReports()));
-                     });
+  ranges.later(is_away ? 0 : ranges.peers.time_limit_ns(timeout_ns, 2),
+               [once] { once(std::nullopt); });
+  if (is_away) return;
+  if (is_here) {
+    return take_part_here(ranges, std::move(request), [&ranges, once](service::RoundReports own) {
+      ranges.executor.post(
+          [once, reports = std::move(own)]() mutable { once(std::move(reports)); });
+    });
   }
+  CallPayload payload(encode_cut_request(request),
+                      with_tagged({}, CallTag::kCutWait, request.waited_ns));
+  ranges.peers.ask(
+      node, std::move(payload), timeout_ns,
+      [once, is_incremental = request.awake_since.has_value()](const Result<CallPayload>& answer) {
+        if (!answer) return once(std::nullopt);
+        if (is_incremental) return once(decode_round_reports(answer->body.view()));
+        std::optional<RangeReports> reports = decode_cut_reports(answer->body.view());
+        once(reports ? Reports(service::RoundReports{std::move(*reports)}) : std::nullopt);
+      });
 }
 
 void serve_cut_round(RangeCaller& ranges, const CallPayload& request,
@@ -150,9 +123,11 @@ void serve_cut_round(RangeCaller& ranges, const CallPayload& request,
       decoded->waited_ns < 0 || ranges.service.range_history() == nullptr) {
     return done(Status(StatusCode::kInvalidArgument, "the request for a cut is malformed"));
   }
+  const bool is_incremental = decoded->awake_since.has_value();
   take_part_here(ranges, std::move(*decoded),
-                 [done = std::move(done)](const RangeReports& reports) mutable {
-                   done(CallPayload(encode_cut_reports(reports)));
+                 [is_incremental, done = std::move(done)](service::RoundReports round) mutable {
+                   done(CallPayload(is_incremental ? encode_round_reports(std::move(round))
+                                                   : encode_cut_reports(round.reports)));
                  });
 }
 

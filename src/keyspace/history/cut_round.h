@@ -1,5 +1,5 @@
 #pragma once
-// Sends one round of a cut to several nodes, with one message for each, and collects their reports.
+// Takes one round of a cut to one node, and says which nodes have the ranges of a span.
 
 #include <map>
 #include <optional>
@@ -30,11 +30,10 @@ std::vector<const service::RangeReport*> leaders_among(const RangeReports& repor
 std::optional<std::string> first_gap(const std::vector<const service::RangeReport*>& leaders,
                                      const std::string& start, const std::string& end);
 
-/// `done` gets the reports once all nodes have responded or failed, or as soon as `is_enough` holds
-/// for them. It comes once. The ranges of `request` must be empty.
-void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, RangesByNode nodes,
-                   Callback<bool(const RangeReports&)> is_enough,
-                   Callback<void(RangeReports)> done);
+/// `done` comes once, after this returns. It gets nullopt if the node has not responded in the time
+/// that so many ranges may take.
+void ask_for_round(RangeCaller& ranges, NodeId node, service::CutRequest request,
+                   size_t range_count, Callback<void(std::optional<service::RoundReports>)> done);
 
 /// Answers a round that another node has sent.
 void serve_cut_round(RangeCaller& ranges, const CallPayload& request,

@@ -134,7 +134,7 @@ void Cuts::start(const Lane& lane, std::shared_ptr<Party> party) {
       if (each.plan->on_last_round) each.plan->on_last_round();
     }
   };
-  auto share = [this, lane, party, plan](const Routed<Cut>& reply) {
+  auto share = [this, lane, party, plan](Routed<Cut> reply) {
     for (Waiter& each : party->waiters) {
       CutPlan& own = *each.plan;
       own.needs_other_node = plan->needs_other_node && !each.has_fewer_ranges;
@@ -146,7 +146,9 @@ void Cuts::start(const Lane& lane, std::shared_ptr<Party> party) {
         own.failures = own.setbacks = 0;
         own.avoids_wider = false;
         own.waiting_since.reset();
-        each.done({{cut_within(reply.value(), own)}});
+        // The position of many ranges is worth moving.
+        each.done(party->waiters.size() == 1 ? std::move(reply)
+                                             : Routed<Cut>{{cut_within(reply.value(), own)}});
         continue;
       }
       ++own.failures;

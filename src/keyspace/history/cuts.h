@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/counter.h"
+#include "keyspace/history/checkpoint_ages.h"
 #include "keyspace/history/checkpoint_stalls.h"
 #include "keyspace/history/cut_pace.h"
 #include "keyspace/range_caller.h"
@@ -67,6 +68,7 @@ class Cuts {
   Counter failures;
   CutPace pace;
   CheckpointStalls stalls;
+  CheckpointAges ages;
 
  private:
   struct Waiter {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/span.h"
-#include "keyspace/history/cut_round.h"
 #include "keyspace/history/pin_calls.h"
+#include "keyspace/history/span_sweep.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -29,10 +29,10 @@ service::Error feed_is_lost() {
           kCompacted};
 }
 
-void send_to_feed(RangeCaller& ranges, const Caller& caller, const kv::PinCommand& command,
+void send_to_feed(RangeCaller& ranges, const Caller& caller, std::vector<kv::PinCommand> commands,
                   Router::Done<service::Done> done) {
   send_pin_commands(
-      ranges, caller, for_each_range(ranges.service.ranges(), command),
+      ranges, caller, std::move(commands),
       [done = std::move(done)](Routed<kv::ResultCode> reply) mutable {
         if (!reply.is_ok()) return done({{reply.error()}, std::move(reply.range)});
         if (reply.value() == kv::ResultCode::kApplied) return done({{service::Done()}});
@@ -56,39 +56,51 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
         done_(std::move(done)) {}
 
   void survey() {
-    (void)retry_.has_time(ranges_.clock.now());
-    const service::CutRequest request{.start = feed_.start, .end = feed_.end, .feed = feed_.number};
-    auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
-      return !first_gap(leaders_among(reports), self->feed_.start, self->feed_.end);
-    };
-    run_cut_round(ranges_, request, replicas_of_span(ranges_.service, feed_.start, feed_.end),
-                  std::move(is_enough), [self = shared_from_this()](const RangeReports& reports) {
-                    self->take(reports);
-                  });
+    advance_.is_complete =
+        std::ranges::none_of(position_, [](const auto& part) { return is_uncopied(part.second); });
+    const auto self = shared_from_this();
+    const std::shared_ptr<RangeLedger> ledger =
+        ranges_.ledgers.take(feed_.start, feed_.end, feed_.number);
+    SpanSweep sweep{.request = {.start = feed_.start, .end = feed_.end, .feed = feed_.number},
+                    .visit =
+                        [self](const RangeLedger::Range& range, Span keys, uint64_t) {
+                          self->take(range.leader, keys);
+                          return SpanSweep::Verdict::kPassed;
+                        },
+                    .repair_ns = ranges_.peers.time_limit_ns(kAcknowledgementPatienceNs, 4)};
+    sweep_span(ranges_, ledger, std::move(sweep),
+               [self, ledger](const SpanSweep::Outcome& outcome) {
+                 self->ranges_.ledgers.give_back(ledger);
+                 send_pin_commands(
+                     self->ranges_, self->caller_, std::move(self->commands_),
+                     [self, has_gap = outcome.gap.has_value()](Routed<kv::ResultCode> reply) {
+                       self->finish(std::move(reply), has_gap);
+                     });
+               });
   }
 
  private:
-  void take(const RangeReports& reports) {
-    const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
-    const bool has_gap = first_gap(leaders, feed_.start, feed_.end).has_value();
-    if (has_gap && ranges_.pause(retry_, [self = shared_from_this()] { self->survey(); })) return;
-    std::vector<kv::PinCommand> commands;
-    advance_.is_complete =
-        std::ranges::none_of(position_, [](const auto& part) { return is_uncopied(part.second); });
-    for (const service::RangeReport* range : leaders) {
-      const std::vector<kv::Pin> parts = parts_within(*range);
-      // A position from before a loss is below the pin that the restart has added.
-      advance_.is_complete &=
-          range->pinned_at &&
-          std::ranges::min(parts, {}, &kv::Pin::revision).revision >= range->pinned_at;
-      // A new leader may not have applied the pin yet, so only the log may say that it is missing.
-      if (range->pinned_at && !range->may_release) continue;
-      add_commands(*range, parts, commands);
+  void take(const service::RangeReport& range, Span keys) {
+    // A position from before a loss is below the pin that the restart has added.
+    advance_.is_complete &= range.pinned_at && lowest_within(keys) >= range.pinned_at;
+    // A new leader may not have applied the pin yet, so only the log may say that it is missing.
+    if (range.pinned_at && !range.may_release) return;
+    service::RangeReport own = range;
+    own.start = keys.start;
+    own.end = keys.end;
+    add_commands(own, parts_within(own), commands_);
+  }
+
+  /// The keys of most calls follow those of the one before.
+  kv::Revision lowest_within(Span keys) {
+    if (next_ == position_.end() || next_->first != keys.start) {
+      next_ = std::prev(position_.upper_bound(std::string(keys.start)));
     }
-    send_pin_commands(ranges_, caller_, std::move(commands),
-                      [self = shared_from_this(), has_gap](Routed<kv::ResultCode> reply) {
-                        self->finish(std::move(reply), has_gap);
-                      });
+    kv::Revision lowest = without_mark(next_->second);
+    for (; next_ != position_.end() && keys.ends_after(next_->first); ++next_) {
+      lowest = std::min(lowest, without_mark(next_->second));
+    }
+    return lowest;
   }
 
   void add_commands(const service::RangeReport& range, const std::vector<kv::Pin>& parts,
@@ -153,7 +165,8 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
   const WatchPosition position_;
   Router::Done<FeedAdvance> done_;
   FeedAdvance advance_;
-  Retry retry_{ranges_.peers.time_limit_ns(kAcknowledgementPatienceNs, 4)};
+  WatchPosition::const_iterator next_ = position_.begin();
+  std::vector<kv::PinCommand> commands_;
 };
 
 }  // namespace
@@ -162,7 +175,33 @@ void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
               Router::Done<service::Done> done) {
   kv::Pin pin = pin_of(feed);
   if (feed.is_compact) pin.compact_from = kv::Revision(1);  // Each range puts in its own revision.
-  send_to_feed(ranges, caller, {kv::PinCommand::Action::kAdd, std::move(pin)}, std::move(done));
+  const kv::PinCommand command{kv::PinCommand::Action::kAdd, std::move(pin)};
+  const std::shared_ptr<RangeLedger> ledger =
+      ranges.ledgers.take(feed.start, feed.end, feed.number);
+  if (!ledger->is_incremental()) {
+    return send_to_feed(ranges, caller, for_each_range(ranges.service.ranges(), command),
+                        std::move(done));
+  }
+  // Many ranges may take longer than one request. Its retry then skips those that have the pin.
+  const auto missing = std::make_shared<std::vector<kv::PinCommand>>();
+  SpanSweep survey{
+      .request = {.start = feed.start, .end = feed.end, .feed = feed.number},
+      .visit = [command, missing](const RangeLedger::Range& range, Span keys, uint64_t) {
+        const service::RangeReport& report = range.leader;
+        if (!report.pinned_at || (command.pin.is_compact() && !report.is_compact)) {
+          kv::Pin& part = missing->emplace_back(command).pin;
+          part.start = keys.start;
+          part.end = keys.end;
+        }
+        return SpanSweep::Verdict::kPassed;
+      }};
+  sweep_span(ranges, ledger, std::move(survey),
+             [&ranges, caller, command, ledger, missing,
+              done = std::move(done)](const SpanSweep::Outcome& outcome) mutable {
+               ranges.ledgers.give_back(ledger);
+               if (outcome.gap) *missing = for_each_range(ranges.service.ranges(), command);
+               send_to_feed(ranges, caller, std::move(*missing), std::move(done));
+             });
 }
 
 void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,

@@ -27,6 +27,7 @@ FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedH
   FeedStatus status{definition_of(feed),    health.is_lost,           health.history_bytes,
                     health.lag_seconds,     feed.consumer.owner != 0, health.loss,
                     feed.open_restart != 0, feed.is_created_by_user};
+  status.checkpoint_age_seconds = health.checkpoint_age_seconds;
   for (const registry::FeedPartRecord& part : feed.parts) {
     status.parts.push_back({part.consumer.owner != 0, part.awaits_copy});
     status.has_consumer |= part.consumer.owner != 0;

@@ -67,7 +67,8 @@ struct FeedStatus {
   bool awaits_copy = false;  ///< See registry::FeedRecord::open_restart.
   bool is_created_by_user = false;
   std::vector<FeedPartStatus> parts = {};  ///< One more than there are boundaries, or none.
-  FeedPart slowest_part = {};              ///< The one to which `lag_seconds` applies.
+  std::optional<uint64_t> checkpoint_age_seconds = {};  ///< See service::FeedHealth.
+  FeedPart slowest_part = {};                           ///< The one to which `lag_seconds` applies.
 };
 
 /// Why a feed was lost, and what prevents that next time.

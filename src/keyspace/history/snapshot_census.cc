@@ -55,11 +55,14 @@ class CensusTally {
 };
 
 void take_census_here(RangeCaller& ranges, const CensusQuery& query, Callback<void(Census)> done) {
-  RangesByNode replicas = replicas_of_span(ranges.service, query.start, query.end);
-  std::erase_if(replicas, [&](const auto& each) { return each.first != ranges.service.node(); });
-  auto count = [&ranges, query, done = std::move(done)](RangeReports reports) mutable {
+  const NodeId here = ranges.service.node();
+  service::CutRequest survey{.start = query.start, .end = query.end};
+  survey.ranges = std::move(replicas_of_span(ranges.service, query.start, query.end)[here]);
+  auto count = [&ranges, query,
+                done = std::move(done)](std::optional<service::RoundReports> round) mutable {
     CensusTally tally(query);
-    for (service::RangeReport& report : reports) {
+    if (!round) round.emplace();
+    for (service::RangeReport& report : round->reports) {
       if (report.state == service::RangeReport::State::kFollows) continue;
       const kv::Pins pins = std::exchange(report.pins, {});
       for (const kv::Pin& part : pins.parts()) {
@@ -75,8 +78,8 @@ void take_census_here(RangeCaller& ranges, const CensusQuery& query, Callback<vo
     }
     done(std::move(census));
   };
-  run_cut_round(ranges, {.start = query.start, .end = query.end}, std::move(replicas), nullptr,
-                std::move(count));
+  const size_t range_count = survey.ranges.size();
+  ask_for_round(ranges, here, std::move(survey), range_count, std::move(count));
 }
 
 }  // namespace

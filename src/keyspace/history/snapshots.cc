@@ -21,6 +21,8 @@ using PinAction = kv::PinCommand::Action;
 
 /// How long the pins of a snapshot stay if its coordinator fails before it is complete.
 constexpr uint32_t kOpenSnapshotSeconds = 60;
+/// They stay a second longer for each so many ranges, because all are pinned and then fixed.
+constexpr size_t kRangesPerOpenSecond = 200;
 
 kv::WallTime time_after(const env::Clock& clock, uint32_t seconds) {
   return wall_time_of(clock) + uint64_t{seconds} * 1'000;
@@ -93,6 +95,8 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
     plan_->may_hold_long = snapshot_.id.owner == 0;
   }
 
+  void use(std::shared_ptr<CutPlan> plan) { plan_ = std::move(plan); }
+
   /// For a snapshot that has waited for its turn.
   void start_by(env::MonotonicTime until) {
     if (caller_.account.has_ended()) return done_({{abandoned_error()}});
@@ -105,7 +109,9 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   }
 
   void start() {
-    const size_t seconds = limit_of("seconds of an open snapshot", kOpenSnapshotSeconds, 2);
+    const size_t seconds =
+        limit_of("seconds of an open snapshot",
+                 kOpenSnapshotSeconds + ranges_.service.ranges().count() / kRangesPerOpenSecond, 2);
     kv::Pin pin = pin_of(snapshot_.id, time_after(ranges_.clock, static_cast<uint32_t>(seconds)));
     pin.facts = facts_;
     send_to_span(ranges_, caller_, {PinAction::kAdd, pin},
@@ -182,7 +188,7 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   const std::optional<kv::SnapshotFacts> facts_;
   Router::Done<Snapshot> done_;
   Retry retry_;
-  const std::shared_ptr<CutPlan> plan_;
+  std::shared_ptr<CutPlan> plan_;
 };
 
 Router::Done<kv::ResultCode> as_snapshot_result(Router::Done<service::Done> done) {
@@ -221,6 +227,16 @@ void Snapshots::create(const Caller& caller, std::string start, std::string end,
   if (is_first) return maker->start();
   turn->second.push_back(
       [maker, until = caller.account.wait_until(ranges_.clock.now())] { maker->start_by(until); });
+}
+
+void Snapshots::create_for(const Caller& caller, std::shared_ptr<CutPlan> plan,
+                           uint32_t ttl_seconds, Router::Done<Snapshot> done) {
+  SnapshotId id{std::max<uint64_t>(ranges_.new_number(), 1), service::snapshot_owner_of(caller),
+                plan->start, plan->end};
+  const auto maker = std::make_shared<SnapshotMaker>(cuts_, caller, std::move(id), ttl_seconds,
+                                                     plan->is_backup, std::move(done));
+  maker->use(std::move(plan));
+  maker->start();
 }
 
 void Snapshots::begin_next(const Subject& subject) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@
 #include "keyspace/watch/watches.h"
 
 namespace multiraft::keyspace {
+
+struct CutPlan;
 
 inline constexpr uint32_t kSnapshotTtlSecondsDefault = 300;
 inline constexpr uint32_t kSnapshotTtlSecondsMax = 24 * 60 * 60;
@@ -69,6 +72,10 @@ class Snapshots {
   /// has no majority, or its keys stay locked. For `claims_backup`, see service::acts_as_backup().
   void create(const Caller& caller, std::string start, std::string end, uint32_t ttl_seconds,
               Router::Done<Snapshot> done, bool claims_backup = false);
+  /// The same for a watch, which has authorized its caller. `plan` is that of its checkpoints, and
+  /// must not be used until `done` comes.
+  void create_for(const Caller& caller, std::shared_ptr<CutPlan> plan, uint32_t ttl_seconds,
+                  Router::Done<Snapshot> done);
 
   /// For any reader of its span. kNotFound with service::kSnapshotExpired. The time of a snapshot
   /// from before that feature is 0.

@@ -3,6 +3,8 @@
 // has a position with several revisions. After the last page it continues from memory.
 // merged_scan.cc has what differs for a first copy and for a compact feed.
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -19,6 +21,10 @@ namespace {
 constexpr size_t kCatchUpPageBytes = 512 * limits::kKiB;
 /// Pages that a watch has asked for, and that its client has not taken yet.
 constexpr size_t kCatchUpPagesMax = 4;
+/// If many parts wait, there are more pages, which share a few times as much memory.
+constexpr size_t kPartsPerPage = 8;
+constexpr size_t kWidePagesMax = 64;
+constexpr size_t kWidePagesBytes = 8 * limits::kMiB;
 /// Before the watch is open, its pages are empty.
 constexpr size_t kEmptyPagesMax = 64;
 
@@ -31,7 +37,10 @@ void MergedWatch::want_page(PartAt at) {
 }
 
 void MergedWatch::ask_for_pages(bool with_changes) {
-  const size_t pages_max = with_changes ? kCatchUpPagesMax : kEmptyPagesMax;
+  const size_t pages_max =
+      with_changes ? std::clamp(catch_ups_.size() / kPartsPerPage, kCatchUpPagesMax, kWidePagesMax)
+                   : kEmptyPagesMax;
+  const size_t page_bytes = std::min(kCatchUpPageBytes, kWidePagesBytes / pages_max);
   for (size_t turns = catch_ups_.size(); turns > 0 && open_pages_ < pages_max && !error_; --turns) {
     const PartAt at = catch_ups_.front();
     catch_ups_.pop_front();
@@ -39,10 +48,11 @@ void MergedWatch::ask_for_pages(bool with_changes) {
     const std::optional<RevisionRange> target = target_of(at);
     if (with_changes ? must_scan_wait(at) : part.was_open) {
       catch_ups_.push_back(at);
-    } else if (target && part.position >= target->highest && !part.progress) {
+    } else if (target && part.position >= target->highest && !part.progress &&
+               !part.is_uncopied()) {
       close_at_target(at);
     } else {
-      ask_for_page(at, with_changes ? kCatchUpPageBytes : 0);
+      ask_for_page(at, with_changes ? page_bytes : 0);
     }
   }
 }
@@ -51,11 +61,13 @@ void MergedWatch::ask_for_pages(bool with_changes) {
 /// opens.
 void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
   at->second.step.advance({Step::kWantsPage}, Step::kAwaitsPage);
-  const Part& part = at->second;
+  Part& part = at->second;
+  part.reads_snapshot = target_snapshot() != nullptr;
   RangeRequest request{.kind = RangeRequest::Kind::kChanges, .span = {at->first, part.end}};
   request.changes = {.after = part.position.value_or(kv::Revision()), .bytes_max = bytes_max};
   if (scans(part)) {
     MR_ASSERT(!part.progress);
+    if (part.reads_snapshot) request.options.snapshot = target_snapshot()->number;
     request.changes.mode =
         part.is_uncopied() ? kv::ChangesMode::kAllKeys : kv::ChangesMode::kChangedKeys;
   } else if (part.progress) {
@@ -97,7 +109,7 @@ void MergedWatch::send_page_request(PartAt at, RangeRequest request) {
   RangeCaller::Done keep =
       if_alive(lifetime_, [this, at](RangeReply reply) { keep_page(at, std::move(reply)); });
   // A replica that is cut off would offer the same old revision for ever.
-  if (request.changes.through)
+  if (request.changes.through || request.options.snapshot != 0)
     return read_pinned(*hub_->ranges, caller_, std::move(request), std::move(keep));
   hub_->ranges->call(caller_, std::move(request), RangeCaller::Repeat::kAll, std::move(keep));
 }
@@ -124,7 +136,15 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
     part.end = std::exchange(reply.border, {});
     later(0, &MergedWatch::look_up, rest);
   }
-  if (const auto target = target_of(at); target && page.through > target->lowest) {
+  if (target_snapshot()) {
+    // A page that was requested before the snapshot may go too far.
+    const WatchPosition& target = delivering().target.position;
+    if (page.through > std::prev(target.upper_bound(at->first))->second ||
+        (!part.reads_snapshot && target_of(at)->lowest != target_of(at)->highest)) {
+      want_page(at);
+      return 0;
+    }
+  } else if (const auto target = target_of(at); target && page.through > target->lowest) {
     if (scans(part)) {
       MR_COVERAGE("checkpoint: a scan passes the cut");
       checkpoints_->cut_at = hub_->clock.now();
@@ -139,6 +159,7 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   MR_ASSERT_MSG(!stage_.is(Stage::kOpening) || page.changes.empty(),
                 "changes are read before the watch is open");
   mark_open(part);
+  if (scans(part)) note_scanned_page(part);
   for (const kv::SavedChange& each : page.changes) {
     const kv::Revision written = each.etag == each.revision ? kv::Revision() : each.etag;
     batch.changes.push_back(
@@ -168,6 +189,12 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
 void MergedWatch::page_failed(PartAt at, const service::Error& error) {
   Part& part = at->second;
   const bool is_gone = error.reason == service::kSnapshotExpired;
+  if (is_gone && part.reads_snapshot) {
+    // Only a page of the present shows whether the feed is lost too.
+    MR_COVERAGE("checkpoint: its snapshot is dropped");
+    if (target_snapshot()) end_target();
+    return want_page(at);
+  }
   if (!part.progress && !part.is_scanning()) {
     // Other members may still have the changes in memory. If it is not known whether a feed has
     // them, the history must not count as gone.

@@ -19,6 +19,9 @@ constexpr int64_t kFirstNudgeNs = 2 * env::kMillisecond;
 constexpr int64_t kNudgeNsMax = 250 * env::kMillisecond;
 /// Closed parts do not wait longer than this for a part that delivers nothing.
 constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
+/// A snapshot is expensive, and outlasts an election.
+constexpr int64_t kSnapshotPatienceNs = 30 * env::kSecond;
+constexpr int64_t kSignOfLifeNs = 5 * env::kSecond;
 /// This node may notice the failure of a leader a little earlier than its followers do.
 constexpr int64_t kOutOfReachNs = env::kSecond;
 constexpr int64_t kIdleCutNsMin = env::kSecond;
@@ -46,9 +49,14 @@ void MergedWatch::make_checkpoints(const WatchSpec& spec) {
   checkpoints_->plan->is_backup = spec.is_backup;
   // The position of the cut covers what was read until now, but perhaps not what is read later.
   checkpoints_->plan->on_last_round = if_alive(lifetime_, [this] {
-    MR_ASSERT(is_in<Cutting>());
+    // A snapshot may need several attempts.
+    MR_ASSERT(is_in<Cutting>() || is_in<LastRound>());
+    checkpoints_->silent_since = hub_->clock.now();
     checkpoints_->phase = LastRound();
   });
+  if (feed_ && spec.checkpoint_ns != kNoCheckpoints && feed_->session != 0) {
+    checkpoints_->reader = hub_->cuts->ages.open({feed_->number, feed_->part}, hub_->clock.now());
+  }
   // Clients resume a stream at the same node, and go to another one only after a refusal.
   hub_->cuts->check_reach(*checkpoints_->plan,
                           if_alive(lifetime_, [this](std::optional<service::Error> error) {
@@ -83,14 +91,20 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
   if (is_in<Delivering>()) {
     if (is_reading) delivering().advanced_at = now;
     if (has_reached_target()) {
-      batch.checkpoint = delivering().target.time;
-      batch.is_idle = !std::exchange(state.is_wanted, false);
-      end_target();
-    } else if (now - delivering().advanced_at > hub_->peers.time_limit_ns(kTargetPatienceNs, 4)) {
+      reach_checkpoint(batch);
+    } else if (now - delivering().advanced_at >
+               hub_->peers.time_limit_ns(
+                   target_snapshot() ? kSnapshotPatienceNs : kTargetPatienceNs, 4)) {
       MR_COVERAGE("checkpoint: a part does not reach its target");
       end_target();
+    } else if (has_changes) {
+      note_behind();
     }
   }
+  if (has_changes && state.reader && !batch.checkpoint) {
+    hub_->cuts->ages.note_changes({feed_->number, feed_->part}, now);
+  }
+  if (is_snapshot_due(now)) return begin_snapshot();
   if (is_in<Delivering>()) {
     if (now >= delivering().nudge_at) nudge_parts(now);
     wake_at(delivering().nudge_at);
@@ -98,6 +112,30 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
              (state.is_wanted || state.reports_idle)) {
     begin_cut_if_due(now);
   }
+}
+
+void MergedWatch::reach_checkpoint(ChangeBatch& batch) {
+  Checkpoints& state = *checkpoints_;
+  const env::MonotonicTime now = hub_->clock.now();
+  batch.checkpoint = delivering().target.time;
+  batch.is_idle = !std::exchange(state.is_wanted, false);
+  state.has_scanned_again = false;
+  // The writers have had as long to get ahead again as the consumer has needed for the snapshot.
+  state.behind_since.reset();
+  if (target_snapshot() && now - delivering().began_at >= behind_ns_max()) {
+    state.behind_since = delivering().began_at;
+  }
+  if (state.reader) hub_->cuts->ages.note_checkpoint({feed_->number, feed_->part}, now);
+  end_target();
+}
+
+bool MergedWatch::has_long_last_round() {
+  env::MonotonicTime& since = checkpoints_->silent_since;
+  const env::MonotonicTime now = hub_->clock.now();
+  const bool is_due = now - since >= kSignOfLifeNs && mid_entry_ == 0;
+  if (is_due) since = now;
+  if (since + kSignOfLifeNs > now) wake_at(since + kSignOfLifeNs);
+  return is_due;
 }
 
 void MergedWatch::begin_cut_if_due(env::MonotonicTime now) {
@@ -171,7 +209,8 @@ std::optional<RevisionRange> MergedWatch::target_of(PartAt at) const {
 bool MergedWatch::has_reached_target() {
   std::string& until = delivering().reached_until;
   for (auto at = std::prev(parts_.upper_bound(until)); at != parts_.end(); ++at) {
-    if (at->second.position >= target_of(at)->highest) continue;
+    const bool lacks_keys = at->second.is_uncopied();
+    if (!lacks_keys && at->second.position >= target_of(at)->highest) continue;
     until = at->first;
     return false;
   }
@@ -181,11 +220,26 @@ bool MergedWatch::has_reached_target() {
 /// A part reports entries that change none of its keys only every few seconds, unless it is asked.
 void MergedWatch::nudge_parts(env::MonotonicTime now) {
   Delivering& state = delivering();
-  for (auto at = std::prev(parts_.upper_bound(state.reached_until)); at != parts_.end(); ++at) {
+  const auto nudge = [this](PartAt at) {
     const Part& part = at->second;
-    if (!part.is_open() || part.position >= target_of(at)->highest) continue;
+    if (part.position >= target_of(at)->highest) return false;
+    if (!part.is_open()) return true;
     sources_.at(part.node).parts->report_position(part.attempt);
     wake_soon();
+    return true;
+  };
+  const auto part_of = [this](const std::string& key) {
+    return std::prev(parts_.upper_bound(key));
+  };
+  if (state.nudged) {
+    // This one is also nudged if it has been split off since.
+    nudge(part_of(state.reached_until));
+    std::erase_if(*state.nudged, [&](const std::string& key) { return !nudge(part_of(key)); });
+  } else {
+    state.nudged.emplace();
+    for (auto at = part_of(state.reached_until); at != parts_.end(); ++at) {
+      if (nudge(at)) state.nudged->push_back(at->first);
+    }
   }
   state.nudge_at = now + state.nudge_ns;
   state.nudge_ns = std::min(2 * state.nudge_ns, kNudgeNsMax);
@@ -220,6 +274,7 @@ void MergedWatch::close_at_target(PartAt at) {
 
 void MergedWatch::end_target() {
   const std::vector<PartAt> closed = std::move(delivering().closed);
+  if (const SnapshotId* const snapshot = target_snapshot()) release_snapshot(*snapshot);
   checkpoints_->phase = Waiting();
   for (const PartAt at : closed) {
     at->second.step.advance({Step::kAtTarget}, Step::kIdle);

@@ -25,7 +25,7 @@ constexpr int64_t kScanNudgeNs = 20 * env::kMillisecond;
 }  // namespace
 
 bool MergedWatch::must_scan_wait(PartAt at) {
-  if (!at->second.is_scanning()) return false;
+  if (!at->second.is_scanning() || target_snapshot()) return false;
   PartAt first = at;
   for (size_t left = limit_of("parts behind a scan", kUnjoinedPartsMax, 2); left > 0; --left) {
     if (first == parts_.begin() || (--first)->second.range != at->second.range) return false;
@@ -40,6 +40,7 @@ bool MergedWatch::must_scan_wait(PartAt at) {
     }
   }
   wake_at(scan_nudge_at_);
+  note_behind();
   return true;
 }
 
@@ -74,6 +75,7 @@ void MergedWatch::move_past_scanned_keys(PartAt at, const kv::ChangesPage& page)
   part.position = page.through;
   part.scan = Scan::kNone;
   part.without_history = 0;
+  if (target_snapshot()) return lead_to_snapshot(at);
   pause(at);
 }
 

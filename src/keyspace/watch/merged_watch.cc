@@ -93,6 +93,7 @@ MergedWatch::MergedWatch(std::shared_ptr<WatchHub> hub, const Caller& caller, Ta
 }
 
 MergedWatch::~MergedWatch() {
+  if (const SnapshotId* const snapshot = target_snapshot()) release_snapshot(*snapshot);
   hub_->watches.erase(number_);
   for (const auto& [node, source] : sources_) hub_->release(*this, node);
 }
@@ -205,13 +206,14 @@ void MergedWatch::look_up(PartAt at) {
       part.end = range->end;
     }
     part.range = range->id;
-    begin_round(at);
+    begin_round(at);  // It may remove the part.
     at = rest;
   }
 }
 
 void MergedWatch::begin_round(PartAt at) {
   Part& part = at->second;
+  if (target_snapshot()) return lead_to_snapshot(at);
   // Only its last page ends a scan, and no cut begins until then.
   if (part.is_scanning()) return want_page(at);
   std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
@@ -339,7 +341,10 @@ std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& b
   stage_.expect({Stage::kOpen, Stage::kDrained});
   MR_ASSERT_MSG(never_open_ == 0, "a part of an open watch has no position");
   if (!error_ && feed_) follow_feed();
-  if (!error_ && is_in<LastRound>()) return std::nullopt;
+  if (!error_ && is_in<LastRound>()) {
+    batch.progress = has_long_last_round();
+    return std::nullopt;
+  }
   read_sources(std::max<size_t>(bytes_max, 1), batch);
   if (error_) take_last_positions();
   if (checkpoints_ && !error_) advance_checkpoint(batch);

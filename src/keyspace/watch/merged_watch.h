@@ -24,6 +24,7 @@
 #include "base/checked_state.h"
 #include "base/lifetime.h"
 #include "keyspace/history/cuts.h"
+#include "keyspace/history/snapshots.h"
 #include "keyspace/member_choice.h"
 #include "keyspace/retry.h"
 #include "keyspace/watch/position_span.h"
@@ -88,6 +89,7 @@ class MergedWatch final : public ChangeStream {
     bool is_mid_entry = false;  ///< Some changes of the entry after `position` were delivered.
     CheckedState<Step> step{Step::kIdle};
     Scan scan = Scan::kNone;
+    bool reads_snapshot = false;       ///< Its last page was requested at Delivering::snapshot.
     std::optional<Progress> progress;  ///< Never during a scan.
     std::shared_ptr<const MemoryCharge> charge;
     // -- The current round over the members of its range.
@@ -137,6 +139,11 @@ class MergedWatch final : public ChangeStream {
     env::MonotonicTime nudge_at;
     int64_t nudge_ns = 0;
     std::vector<PartAt> closed = {};  ///< Their next changes are beyond it.
+    /// If set, the target is its position, and the parts read their changed keys there.
+    std::optional<SnapshotId> snapshot = {};
+    env::MonotonicTime began_at = advanced_at;
+    /// The first keys of the parts that the first nudge has found behind.
+    std::optional<std::vector<std::string>> nudged = {};
   };
   struct Checkpoints {
     std::variant<CheckingReach, Waiting, Cutting, LastRound, Delivering> phase;
@@ -150,6 +157,12 @@ class MergedWatch final : public ChangeStream {
     env::MonotonicTime cut_at{INT64_MIN};
     env::MonotonicTime cut_began_at{INT64_MIN};  ///< Of the last one that has succeeded.
     std::optional<env::MonotonicTime> alarm;
+    /// Since when the consumer has read without coming closer to a checkpoint.
+    std::optional<env::MonotonicTime> behind_since;
+    bool has_scanned_again = false;             ///< Since the last checkpoint.
+    env::MonotonicTime snapshot_at{INT64_MIN};  ///< None is taken earlier.
+    env::MonotonicTime silent_since;            ///< In the last round.
+    std::shared_ptr<const void> reader;         ///< See CheckpointAges::open().
   };
 
   /// What has been delivered from the backlog of one range.
@@ -200,6 +213,9 @@ class MergedWatch final : public ChangeStream {
   void begin_cut_if_due(env::MonotonicTime now);
   void begin_cut();
   void end_cut(env::MonotonicTime began, Routed<Cut> reply);
+  void reach_checkpoint(ChangeBatch& batch);
+  /// True if the client needs a sign of life, although nothing may be read.
+  bool has_long_last_round();
   void cut_failed(const service::Error& error);
   void wake_at(env::MonotonicTime time);
   /// nullopt unless the parts are being delivered up to a cut.
@@ -229,6 +245,21 @@ class MergedWatch final : public ChangeStream {
   /// The spans that the consumer must delete before it applies the page.
   std::vector<DeletedSpan> spans_deleted_by(PartAt at, const kv::ChangesPage& page) const;
   void move_past_scanned_keys(PartAt at, const kv::ChangesPage& page);
+
+  // -- Catching up to a snapshot.
+  /// Null unless the parts are being delivered up to one.
+  const SnapshotId* target_snapshot() const;
+  /// A consumer that is behind for longer gets a snapshot.
+  static int64_t behind_ns_max();
+  void note_behind();
+  void note_scanned_page(const Part& part);
+  bool is_snapshot_due(env::MonotonicTime now) const;
+  void begin_snapshot();
+  void end_snapshot(env::MonotonicTime began, Routed<Snapshot> reply);
+  void renew_snapshot_later(uint64_t number);
+  void release_snapshot(const SnapshotId& id);
+  /// Scans the part at the snapshot, or closes it if it is there.
+  void lead_to_snapshot(PartAt at);
 
   // -- The feeds.
   /// Those whose saved rows it may read for these keys.

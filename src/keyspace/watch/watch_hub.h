@@ -35,6 +35,7 @@ struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
   uint64_t next_number;
   RangeCaller* ranges = nullptr;
   Cuts* cuts = nullptr;
+  Snapshots* snapshots = nullptr;
   HeldAnswers answers;
   std::map<uint64_t, MergedWatch*> watches;
   std::map<uint64_t, std::unique_ptr<MergedWatch>> opening;  ///< Not handed to their callers yet.

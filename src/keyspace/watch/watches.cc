@@ -49,11 +49,13 @@ void WatchHub::look_for_silence() {
   after(kSilenceLookNs, if_alive(weak_from_this(), [this] { look_for_silence(); }));
 }
 
-Watches::Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges, Cuts* cuts)
+Watches::Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges, Cuts* cuts,
+                 Snapshots* snapshots)
     : hub_(std::make_shared<WatchHub>(context, random)),
       server_(std::make_unique<PollServer>(*hub_)) {
   hub_->ranges = ranges;
   hub_->cuts = cuts;
+  hub_->snapshots = snapshots;
 }
 
 Watches::~Watches() {

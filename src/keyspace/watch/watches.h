@@ -117,9 +117,9 @@ class Watches {
 
   /// Watched ranges and answers of other nodes are counted in the budget. `random` must differ
   /// between workers, nodes and processes. Without `ranges`, a caller cannot limit its wait for a
-  /// leader. Checkpoints need both `ranges` and `cuts`.
+  /// leader. Checkpoints need all three pointers.
   Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges = nullptr,
-          Cuts* cuts = nullptr);
+          Cuts* cuts = nullptr, Snapshots* snapshots = nullptr);
   ~Watches();
 
   /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`

@@ -3,12 +3,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/limits.h"
+#include "base/span.h"
 #include "kv/pins/pin.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
@@ -31,6 +33,12 @@ enum class ChangesMode : uint8_t {
 };
 constexpr ChangesMode last_of(ChangesMode) { return ChangesMode::kAllKeys; }
 
+/// The first keys of a span that may have changed.
+struct ChangedKeys {
+  std::vector<std::string> keys;      ///< Ascending.
+  std::optional<std::string> next{};  ///< If set, the list says nothing from this key on.
+};
+
 /// Requests the changes of [start, end) in (after, through], by key and then by revision.
 struct ChangesRequest {
   std::string start;
@@ -43,6 +51,11 @@ struct ChangesRequest {
   /// `through` and `first_key_after` are only for kEveryChange.
   ChangesMode mode = ChangesMode::kEveryChange;
   std::vector<uint64_t> feeds{};  ///< One of these must have kept the changes. Empty: any feed.
+  /// For the two modes that scan: the state that is read is that of this snapshot, unless it is 0.
+  uint64_t snapshot = 0;
+  /// Spares kChangedKeys the scan if it knows which keys have changed in (after, through]. It is
+  /// called on the reading thread, and may be null.
+  std::function<std::optional<ChangedKeys>(Span keys, Revision through)> list_keys = nullptr;
 };
 
 /// The keys in [start, end) were removed, except for those that the following changes put.

@@ -34,6 +34,7 @@ responses::Feed feed_response(const keyspace::FeedStatus& feed) {
   if (feed.awaits_copy) out.awaits_copy = true;
   if (feed.is_created_by_user) out.created_by_user = true;
   out.slowest_part = feed.slowest_part;
+  out.checkpoint_age_seconds = feed.checkpoint_age_seconds;
   if (!feed.parts.empty()) out.parts.emplace();
   for (uint32_t i = 0; i < feed.parts.size(); ++i) {
     const keyspace::FeedKeys keys = keyspace::keys_of(definition, i).value();

@@ -26,9 +26,10 @@ constexpr char kSpanMark = '@';
 constexpr char kConsumerMark = '.';
 
 /// A short text can stand for a large position, because borders share their first bytes. So the
-/// memory of a position has its own limit, which allows 65,536 entries with short borders.
-constexpr size_t kPositionMemoryBytesMax = 16 * limits::kMiB;
-constexpr size_t kPositionEntryBytes = kPositionMemoryBytesMax / kLongPositionRangesMax;
+/// memory of a position has its own limit.
+constexpr size_t kPositionEntryBytes = 128;
+constexpr size_t kPositionMemoryBytesMax =
+    kLongPositionRangesMax * kPositionEntryBytes + limits::kBoundariesBytesMax;
 
 /// Collects the entries of a position while it is parsed.
 class PositionBuilder {

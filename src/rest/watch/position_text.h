@@ -17,8 +17,11 @@ inline constexpr size_t kPositionBytesMax = limits::kHttpHeaderBytesMax - 2 * li
 /// No more ranges can fit into that, however short their borders are.
 inline constexpr size_t kPositionRangesMax = kPositionBytesMax / 4;
 /// The limits for a client that sends the id back in a body.
-inline constexpr size_t kLongPositionBytesMax = 4 * limits::kMiB;
-inline constexpr size_t kLongPositionRangesMax = 65'536;
+/// They admit every keyspace within the limits of the registry, also while scans divide its ranges.
+inline constexpr size_t kLongPositionBytesMax = 32 * limits::kMiB;
+inline constexpr size_t kLongPositionRangesMax = 2 * limits::kGroupsMax;
+static_assert((limits::kBoundariesBytesMax + 16 * kLongPositionRangesMax) / 3 * 4 <
+              kLongPositionBytesMax);
 
 /// "17.bQ.25": revisions, with the borders between them in base64; or, for many ranges, a shorter
 /// form that begins with "~". Never a plain number: clients take that for the index of one range.

@@ -3,12 +3,19 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 
 #include "base/limits.h"
 #include "service/health/names.h"
 
 namespace multiraft::service {
+namespace {
+
+constexpr uint64_t kCheckpointWaitSecondsMax = 600;
+
+}  // namespace
 
 std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
                                      const nodes::ReportTable& reports) {
@@ -24,9 +31,20 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
         record.name.starts_with("backup-") &&
         std::ranges::count(*view.backups(), record.name, &registry::BackupRecord::name) > 0;
   }
+  std::map<std::pair<size_t, uint32_t>, uint64_t> checkpoint_ages;  // Of each feed and part.
   for (const registry::NodeRecord& node : view.nodes()) {
     const auto entry = reports.find(node.id);
     if (!entry) continue;
+    for (const nodes::CutReport::Feed& sent : entry->report.cuts.feeds) {
+      const auto found = index_of.find(sent.number);
+      if (found == index_of.end()) continue;
+      uint64_t& wait = feeds[found->second].checkpoint_wait_seconds;
+      wait = std::max(wait, sent.waiting_seconds);
+      if (!sent.age_seconds) continue;
+      uint64_t& age =
+          checkpoint_ages.try_emplace({found->second, sent.part}, UINT64_MAX).first->second;
+      age = std::min(age, *sent.age_seconds);
+    }
     for (const nodes::HistoryReport::Feed& part : entry->report.history.feeds) {
       const auto found = index_of.find(part.number);
       if (found == index_of.end()) continue;
@@ -50,6 +68,10 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
       }
     }
   }
+  for (const auto& [part, age] : checkpoint_ages) {
+    std::optional<uint64_t>& longest = feeds[part.first].checkpoint_age_seconds;
+    longest = std::max(longest.value_or(0), age);
+  }
   return feeds;
 }
 
@@ -60,7 +82,11 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
   NameList lagging;
   NameList lost_backups;
   NameList lagging_backups;
+  NameList waiting;
   for (const FeedHealth& feed : feeds) {
+    if (feed.checkpoint_wait_seconds >= kCheckpointWaitSecondsMax) {
+      waiting.add(feed.name, " (" + std::to_string(feed.checkpoint_wait_seconds) + " s)");
+    }
     if (feed.is_lost) {
       (feed.is_for_backup ? lost_backups : feed.is_unfinished ? unfinished : lost).add(feed.name);
     } else if (feed.awaits_copy) {
@@ -98,6 +124,13 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
                "Start or repair their consumers before the feeds are lost, raise -history_max_mb, "
                "or delete feeds that are no longer needed. For details",
                "multiraftctl feed show " + lagging.first()});
+  add_problem(problems, waiting,
+              {.code = "checkpoints_stalled",
+               .summary = "feeds whose consumers have been reading for long without a checkpoint",
+               .advice = "This is normal during a large first copy. Otherwise make the consumer or "
+                         "its connection faster, or divide the feed into parts. For details",
+               .command = "multiraftctl feed show " + waiting.first(),
+               .is_notice = true});
   add_problem(problems, lost_backups,
               {"feed_lost", "feeds of continuous backups that have lost changes",
                "Start or repair `multiraftctl backup follow`, which then saves a new base. If "

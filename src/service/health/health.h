@@ -41,6 +41,10 @@ struct FeedHealth {
   bool awaits_copy = false;    ///< See registry::FeedRecord::open_restart.
   /// The part that has not acknowledged the change of `lag_seconds`, if the feed has parts.
   std::optional<uint32_t> slowest_part = {};
+  /// Since its consumer got a checkpoint; the longest time among its parts. nullopt if no running
+  /// node has sent one.
+  std::optional<uint64_t> checkpoint_age_seconds = {};
+  uint64_t checkpoint_wait_seconds = 0;  ///< For how long a consumer has read without getting one.
 
   bool has_open_loss() const { return is_lost || awaits_copy; }
 };

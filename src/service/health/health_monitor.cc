@@ -8,6 +8,7 @@
 #include "service/health/cut_health.h"
 #include "service/health/feed_health.h"
 #include "service/health/group_census.h"
+#include "service/health/limit_health.h"
 #include "service/health/names.h"
 #include "service/health/node_problems.h"
 #include "service/health/procedure_problems.h"
@@ -129,6 +130,7 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   add_local_problems(facts, health.problems);
   assess_nodes(facts.known_nodes, replication, snapshot->census.has_lost_quorum, health);
   add_procedure_problems(*facts.view, facts.reports, health.problems);
+  add_limit_problems(*facts.view, health.problems);
   add_cut_problems(*facts.view, facts.reports, health.problems);
   health.feeds = assess_feeds(*facts.view, facts.reports);
   add_feed_problems(health.feeds, health.problems);

@@ -39,6 +39,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "zones_drained",
     "zone_confined",
     "few_voters",
+    "limit_near",
     "copies_set_aside",
     "old_locks",
     "checkpoints_stalled",

@@ -60,31 +60,42 @@ std::vector<Blocker> blockers_of(const kv::KvReader& reader, const RangeReport& 
 /// The ranges of one request that belong to one worker. Used on that worker's thread.
 class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
  public:
-  using Done = Callback<void(std::vector<RangeReport>)>;
+  using Done = Callback<void(RoundReports)>;
 
   /// `origin` is the thread of take_part().
-  WorkerStage(const NodeServiceContext& context, env::Executor& executor, env::Executor& origin,
+  WorkerStage(const NodeServiceContext& context, uint32_t worker, env::Executor& origin,
               std::shared_ptr<const CutRequest> request, Done done)
       : context_(context),
-        executor_(executor),
+        worker_(worker),
+        executor_(context.host->executor(worker)),
         origin_(origin),
         request_(std::move(request)),
         payer_{request_->tenant, request_->is_checkpoint, request_->is_backup, request_->waited_ns},
         done_(std::move(done)) {}
 
-  void start(const std::vector<CutRequest::Range>& ranges) {
+  void start(std::vector<CutRequest::Range> ranges) {
+    const uint64_t attempt = request_->attempt;
+    if (request_->stage == CutStage::kRelease) {
+      resume(context_, context_.holds->lift(worker_, attempt));
+      return done_({});
+    }
+    std::ranges::sort(ranges, {}, &CutRequest::Range::id);
     deadline_ = context_.clock->now() + request_->hold_ns;
+    if (request_->stage == CutStage::kDrain || request_->stage == CutStage::kHold) {
+      resume(context_,
+             context_.holds->spread(hold_of(request_->start, request_->end), covers_first(ranges)));
+    }
+    if (is_incremental()) add_awake(ranges);
     const env::MonotonicTime grace_ends = context_.clock->now() + request_->grace_ns;
     for (const CutRequest::Range& range : ranges) open_.push_back({range, grace_ends});
     look();
-    if (held_.empty()) return;
+    if (request_->stage == CutStage::kSurvey) return;
+    if (request_->stage == CutStage::kCheck && !hold_only_new_leaders()) return;
     // The coordinator may be gone, or its next request may be lost.
-    executor_.run_at(deadline_, [&context = context_, attempt = request_->attempt,
-                                 until = deadline_, held = std::move(held_)] {
-      for (const GroupId range : held) {
-        if (context.holds->expire(range, attempt, until)) context.host->resume_writes(range);
-      }
-    });
+    executor_.run_at(deadline_,
+                     [&context = context_, worker = worker_, attempt, until = deadline_] {
+                       resume(context, context.holds->lift(worker, attempt, until));
+                     });
   }
 
  private:
@@ -95,18 +106,84 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     std::optional<kv::TxnId> first_ended{};  ///< Of the transactions that were last handed over.
   };
 
-  static void release(const NodeServiceContext& context, GroupId range, uint64_t attempt) {
-    if (context.holds->release(range, attempt)) context.host->resume_writes(range);
+  bool is_incremental() const { return request_->awake_since.has_value(); }
+
+  static void resume(const NodeServiceContext& context, const std::vector<GroupId>& ranges) {
+    for (const GroupId range : ranges) context.host->resume_writes(range);
+  }
+
+  WriteHolds::Hold hold_of(const std::string& start, const std::string& end) const {
+    return {request_->attempt,
+            start,
+            end,
+            payer_,
+            deadline_,
+            request_->stage == CutStage::kDrain,
+            worker_};
+  }
+
+  /// The children of splits are among the ranges that have a new leader.
+  WriteHolds::Covers covers_new_leaders() const {
+    return [&host = *context_.host, worker = worker_](GroupId group, env::MonotonicTime began) {
+      if (!is_range_group(group) || host.worker_of(group) != worker) return false;
+      const std::optional<host::ReplicaGlance> replica = host.glance(group);
+      return replica && replica->leads && replica->leads_since >= began;
+    };
+  }
+
+  WriteHolds::Covers covers_first(const std::vector<CutRequest::Range>& ranges) const {
+    if (is_incremental()) {
+      return [&host = *context_.host, worker = worker_](GroupId group, env::MonotonicTime) {
+        return is_range_group(group) && host.worker_of(group) == worker;
+      };
+    }
+    return [ranges, is_new = covers_new_leaders()](GroupId group, env::MonotonicTime began) {
+      return std::ranges::binary_search(ranges, group, {}, &CutRequest::Range::id) ||
+             is_new(group, began);
+    };
+  }
+
+  /// The coordinator may have to check such a range again. Returns false if nothing was held.
+  bool hold_only_new_leaders() const {
+    const auto is_waiting = [this](GroupId range) {
+      return std::ranges::any_of(open_,
+                                 [range](const Open& each) { return each.asked.id == range; });
+    };
+    const auto released = context_.holds->narrow(worker_, request_->attempt, deadline_,
+                                                 covers_new_leaders(), is_waiting);
+    if (released) resume(context_, *released);
+    return released.has_value();
+  }
+
+  /// `ranges` are sorted.
+  void add_awake(std::vector<CutRequest::Range>& ranges) {
+    const host::AwakeGroups awake =
+        context_.host->awake_since(worker_, env::MonotonicTime{request_->awake_since->ns});
+    out_.replaces_earlier = awake.is_all;
+    const auto listed = std::ssize(ranges);
+    for (const GroupId id : awake.groups) {
+      if (is_range_group(id) && !std::ranges::binary_search(ranges.begin(), ranges.begin() + listed,
+                                                            id, {}, &CutRequest::Range::id)) {
+        ranges.push_back({id, /*leads=*/true});
+      }
+    }
   }
 
   void look() {
     is_late_ = context_.clock->now() >= deadline_;
     std::erase_if(open_, [this](Open& range) {
-      if (request_->stage != CutStage::kRelease && !report_on(range)) return false;
-      if (request_->stage >= CutStage::kCheck) release(context_, range.asked.id, request_->attempt);
+      const size_t reports_before = out_.reports.size();
+      const GroupId id = range.asked.id;
+      if (!report_on(range)) return false;
+      if (is_incremental() && out_.reports.size() == reports_before) {
+        out_.reports.push_back({id, ReplicaId(), Term()});
+      }
+      if (request_->stage == CutStage::kCheck && context_.holds->release(id, request_->attempt)) {
+        context_.host->resume_writes(id);
+      }
       return true;
     });
-    if (open_.empty()) return done_(std::move(reports_));
+    if (open_.empty()) return done_(std::move(out_));
     executor_.run_at(context_.clock->now() + look_ns_,
                      [self = shared_from_this()] { self->look(); });
     look_ns_ = std::min(look_ns_ + look_ns_ / 4, kLookNsMax);
@@ -130,13 +207,19 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
       report.start = std::max(request_->start, range.start);
       report.end = min_end(range.end, request_->end);
       report.revision = range.revision_at(replica->applied);
-      report.pins = range.pins;
+      report.changed_at = report.revision;
+      if (!is_incremental()) report.pins = range.pins;
       if (span_of(report).is_empty() || !range.owns(report.start, report.end)) return true;
       const std::optional<CutState> state = state_of(open, *replica, *reader, range, report);
       if (!state && !is_late_) return false;
       report.state = state.value_or(CutState::kChanged);
+      if (is_incremental() ||
+          (request_->stage == CutStage::kCheck && report.state == CutState::kReady)) {
+        report.voters = replica->members->voters;
+        report.outgoing_voters = replica->members->voters_outgoing;
+      }
     }
-    reports_.push_back(std::move(report));
+    out_.reports.push_back(std::move(report));
     return true;
   }
 
@@ -159,6 +242,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
       return state == CutState::kNoBudget && !is_late_ ? std::nullopt : std::optional(state);
     }
     if (request_->stage == CutStage::kCheck) return check(open, replica, reader, report);
+    if (is_incremental() && is_idle(replica, reader, report)) return CutState::kIdle;
     if (!open.awaited) {
       if (!begin_hold(report)) return CutState::kNoBudget;
       open.awaited = replica.last;
@@ -198,13 +282,21 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
         range.pins.covering(kv::Pin::Kind::kFeed, request_->feed, report.start, report.end);
     if (parts.empty()) return;
     report.pinned_at = std::ranges::min_element(parts, {}, &kv::Pin::revision)->revision;
+    report.is_compact = std::ranges::all_of(parts, &kv::Pin::is_compact);
     report.may_release = parts.size() > 1 || reader.saved_through() > report.pinned_at;
+  }
+
+  /// Such a report would pass every stage, and stays true until the replica wakes.
+  static bool is_idle(const host::ReplicaGlance& replica, const kv::KvReader& reader,
+                      const RangeReport& report) {
+    return replica.hibernates && replica.has_committed_in_term && replica.applied == replica.last &&
+           !has_changing_lock(reader, report);
   }
 
   CutState survey(const host::ReplicaGlance& replica, const kv::KvReader& reader,
                   const RangeReport& report) const {
+    if (is_idle(replica, reader, report)) return CutState::kIdle;
     const bool is_locked = has_changing_lock(reader, report);
-    if (!is_locked && replica.hibernates && replica.applied == replica.last) return CutState::kIdle;
     const CutState usual = is_locked ? CutState::kLocked : CutState::kReady;
     if (request_->attempt == 0) return usual;  // No hold will follow.
     if (is_locked && has_stuck_lock(reader, report)) return CutState::kStuck;
@@ -237,11 +329,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 
   bool begin_hold(const RangeReport& span) {
     if (!has_time(span.range)) return false;
-    const bool drains = request_->stage == CutStage::kDrain;
-    context_.holds->hold(span.range,
-                         {request_->attempt, span.start, span.end, payer_, deadline_, drains});
-    held_.push_back(span.range);
-    if (drains) context_.host->resume_writes(span.range);  // The earlier hold has ended.
+    context_.holds->hold(span.range, hold_of(span.start, span.end));
     return true;
   }
 
@@ -251,23 +339,26 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
                                 const kv::KvReader& reader, RangeReport& report) const {
     if (!open.awaited && replica.has_committed_in_term) open.awaited = replica.commit;
     if (!open.awaited || replica.applied < *open.awaited) return std::nullopt;
-    if (report.version != open.asked.version) return CutState::kChanged;
+    // In an incremental round, the coordinator compares the boundaries itself.
+    if (!is_incremental() && report.version != open.asked.version) return CutState::kChanged;
     if (has_changing_lock(reader, report)) return CutState::kLocked;
-    if (open.asked.since && open.asked.since != report.revision) {
+    if (open.asked.since != report.revision) {
       const auto feed = context_.watch_feed->open(report.range, report.revision);
-      const auto is_inside = [&report](std::string_view key) {
-        return span_of(report).contains(key);
-      };
-      if (has_changed(feed->history(), open.asked.since, report.revision, is_inside)) {
+      if (!open.asked.since) {
+        report.changed_at = last_change_of(*feed, report.revision);
+      } else if (have_keys_changed(*context_.watch_feed, report.range, span_of(report),
+                                   open.asked.since, report.revision)) {
         return CutState::kChanged;
+      } else {
+        report.changed_at = open.asked.since;
       }
     }
-    report.voters = replica.members->voters;
-    report.outgoing_voters = replica.members->voters_outgoing;
-    return CutState::kReady;
+    return is_incremental() && is_idle(replica, reader, report) ? CutState::kIdle
+                                                                : CutState::kReady;
   }
 
   const NodeServiceContext& context_;
+  const uint32_t worker_;
   env::Executor& executor_;
   env::Executor& origin_;
   const std::shared_ptr<const CutRequest> request_;
@@ -277,8 +368,27 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
   bool is_late_ = false;
   int64_t look_ns_ = kFirstLookNs;
   std::vector<Open> open_;
-  std::vector<GroupId> held_;
-  std::vector<RangeReport> reports_;
+  RoundReports out_;
+};
+
+/// Joins the reports of the workers.
+struct StageGathering {
+  void take(RoundReports part) {
+    std::ranges::move(part.reports, std::back_inserter(all.reports));
+    (part.replaces_earlier ? has_complete_part : has_incremental_part) = true;
+    if (--open_workers > 0) return;
+    // A worker that lists all of its replicas does not name those that it has removed. So the
+    // coordinator must forget what it knows about all workers, and ask for everything next time.
+    all.replaces_earlier = has_complete_part;
+    if (has_complete_part && has_incremental_part) all.mark = {};
+    std::exchange(done, nullptr)(std::move(all));
+  }
+
+  size_t open_workers = 0;
+  Callback<void(RoundReports)> done;
+  RoundReports all{};
+  bool has_complete_part = false;
+  bool has_incremental_part = false;
 };
 
 }  // namespace
@@ -292,30 +402,30 @@ size_t bytes_of(const kv::ChangesPage& page) {
 }
 
 void run_cut_stage(const NodeServiceContext& context, env::Executor& executor, CutRequest request,
-                   Callback<void(std::vector<RangeReport>)> done) {
+                   Callback<void(RoundReports)> done) {
   std::map<uint32_t, std::vector<CutRequest::Range>> by_worker;
   for (const CutRequest::Range& range : std::exchange(request.ranges, {})) {
     if (is_range_group(range.id)) by_worker[context.host->worker_of(range.id)].push_back(range);
   }
+  CutMark mark;
+  if (std::optional<CutMark>& since = request.awake_since) {
+    mark = {context.host->steady_incarnation(), context.clock->now().ns};
+    if (mark.incarnation == 0 || since->incarnation != mark.incarnation) since->ns = INT64_MIN;
+    for (uint32_t worker = 0; worker < context.host->workers(); ++worker) by_worker[worker];
+  }
   if (by_worker.empty()) return done({});
-  struct Gathering {
-    size_t open_workers;
-    Callback<void(std::vector<RangeReport>)> done;
-    std::vector<RangeReport> reports;
-  };
-  const auto all = std::make_shared<Gathering>(Gathering{by_worker.size(), std::move(done), {}});
+  const auto gathering = std::make_shared<StageGathering>(
+      StageGathering{by_worker.size(), std::move(done), {.mark = mark}});
   const auto shared = std::make_shared<const CutRequest>(std::move(request));
-  for (auto& share : by_worker) {
-    env::Executor& worker = context.host->executor(share.first);
-    WorkerStage::Done take = [all](std::vector<RangeReport> reports) {
-      std::ranges::move(reports, std::back_inserter(all->reports));
-      if (--all->open_workers == 0) std::exchange(all->done, nullptr)(std::move(all->reports));
-    };
+  for (auto& [worker, ranges] : by_worker) {
+    WorkerStage::Done take = [gathering](RoundReports part) { gathering->take(std::move(part)); };
     auto stage = std::make_shared<WorkerStage>(context, worker, executor, shared,
                                                env::posted_to(executor, std::move(take)));
     // A task of its own, because the caller may be in the middle of a replica's turn.
-    worker.post(
-        [stage = std::move(stage), ranges = std::move(share.second)] { stage->start(ranges); });
+    context.host->executor(worker).post(
+        [stage = std::move(stage), own = std::move(ranges)]() mutable {
+          stage->start(std::move(own));
+        });
   }
 }
 

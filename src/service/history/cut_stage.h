@@ -1,8 +1,6 @@
 #pragma once
 // Executes one round of a cut on the workers of this node.
 
-#include <vector>
-
 #include "service/history/range_history.h"
 
 namespace multiraft::service {
@@ -11,6 +9,6 @@ struct NodeServiceContext;
 
 /// `done` is called on `executor`, which is the calling thread.
 void run_cut_stage(const NodeServiceContext& context, env::Executor& executor, CutRequest request,
-                   Callback<void(std::vector<RangeReport>)> done);
+                   Callback<void(RoundReports)> done);
 
 }  // namespace multiraft::service

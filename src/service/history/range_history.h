@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,12 @@ struct Blocker {
   kv::TxnPart locks;
 };
 
+/// A moment in one process of a node. The default is earlier than any.
+struct CutMark {
+  uint64_t incarnation = 0;
+  int64_t ns = 0;
+};
+
 /// One round of a cut, for all ranges of a span that have a replica on a node.
 struct CutRequest {
   /// The numbers are sent between nodes.
@@ -28,14 +35,15 @@ struct CutRequest {
     /// Refuses new locks, and waits until no lock is left. Other writes continue.
     kDrain,
     kHold,  ///< Holds all writes, and waits until the earlier ones are applied.
-    /// Confirms that the span has not changed after Range::since, and ends the hold.
+    /// Confirms that the span has not changed after Range::since, and ends the hold, except in
+    /// ranges that have elected a leader since it began.
     kCheck,
     kRelease,  ///< Ends the hold, and reports nothing.
   };
   struct Range {
     static constexpr size_t kEncodedBytesMin = 25;
     GroupId id;
-    /// For kCheck: this node has reported as its leader. Otherwise only its term is of interest.
+    /// For kCheck: it is checked if this node leads it. Otherwise only its term is of interest.
     bool leads = false;
     uint64_t version = 0;  ///< For kCheck.
     kv::Revision since{};  ///< For kCheck. 0: earlier changes do not matter.
@@ -57,6 +65,9 @@ struct CutRequest {
   /// For a checkpoint: the time since its first attempt. It is a tagged field. See
   /// WriteHolds::Payer.
   int64_t waited_ns = 0;
+  /// If set, the round is incremental: it also concerns all other replicas that have been awake
+  /// since this mark. The rest have not changed. It needs Feature::kIncrementalCuts.
+  std::optional<CutMark> awake_since{};
   /// Ends such transactions. It is not sent: each node sets its own. It is called on the thread of
   /// take_part(), and gets the same transactions again for as long as they have locks.
   std::function<void(std::vector<Blocker>)> end_blockers = nullptr;
@@ -94,6 +105,18 @@ struct RangeReport {
   kv::Pins pins{};           ///< All pins of the range. They are not sent.
   // -- Only with kFollows.
   NodeId leader{};  ///< 0 if the replica hears from none.
+  // -- Only in an incremental round. It always names the voters, and reports a missing or unusable
+  // replica with the id 0.
+  kv::Revision changed_at{};  ///< No later entry has changed the keys of the report.
+  bool is_compact = false;    ///< All parts of CutRequest::feed are.
+};
+
+/// What one node responds to a round.
+struct RoundReports {
+  std::vector<RangeReport> reports{};
+  /// False if the earlier reports about all other replicas still hold.
+  bool replaces_earlier = true;
+  CutMark mark{};  ///< For the next incremental round.
 };
 
 struct ChangesAnswer {
@@ -109,7 +132,7 @@ class RangeHistory {
   virtual ~RangeHistory() = default;
 
   /// Ranges without a usable replica here get no report.
-  virtual void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) = 0;
+  virtual void take_part(CutRequest request, Callback<void(RoundReports)> done) = 0;
   /// The saved rows that a snapshot needs in the ranges led here. It lags by a few seconds.
   virtual uint64_t snapshot_bytes(uint64_t number) const = 0;
   /// Reads one page of the changes that a feed has kept. kSnapshotExpired if none has.

@@ -137,6 +137,9 @@ bool WriteHolds::has_time(GroupId range, const Payer& payer, uint64_t attempt) c
 void WriteHolds::hold(GroupId range, Hold hold) {
   const MutexLock lock(mutex_);
   is_empty_ = false;
+  if (const auto owner = spreads_.find({hold.worker, hold.attempt}); owner != spreads_.end()) {
+    owner->second.ranges.insert(range);
+  }
   std::vector<Standing>& all = holds_[range];
   for (Standing& each : all) {
     if (each.hold.attempt != hold.attempt) continue;
@@ -178,8 +181,80 @@ bool WriteHolds::release(GroupId range, uint64_t attempt) {
   if (has_delayed) charge(range, *own);
   all.erase(own);
   if (all.empty()) holds_.erase(found);
-  is_empty_ = holds_.empty();
+  is_empty_ = holds_.empty() && spreads_.empty();
   return has_delayed;
+}
+
+std::vector<GroupId> WriteHolds::spread(Hold hold, Covers covers) {
+  const MutexLock lock(mutex_);
+  is_empty_ = false;
+  Spread& own =
+      spreads_.try_emplace({hold.worker, hold.attempt}, Spread{{}, {}, clock_.now()}).first->second;
+  std::vector<GroupId> delayed;
+  for (const GroupId range : own.ranges) {
+    const auto found = holds_.find(range);
+    if (found == holds_.end()) continue;
+    for (Standing& each : found->second) {
+      if (each.hold.attempt != hold.attempt) continue;
+      each.hold = hold;
+      if (hold.drains) delayed.push_back(range);
+    }
+  }
+  own.hold = std::move(hold);
+  own.covers = std::move(covers);
+  return delayed;
+}
+
+std::vector<GroupId> WriteHolds::ranges_of(uint32_t worker, uint64_t attempt) const {
+  const MutexLock lock(mutex_);
+  const auto own = spreads_.find({worker, attempt});
+  if (own == spreads_.end()) return {};
+  return {own->second.ranges.begin(), own->second.ranges.end()};
+}
+
+std::optional<std::vector<GroupId>> WriteHolds::narrow(uint32_t worker, uint64_t attempt,
+                                                       env::MonotonicTime until, Covers covers,
+                                                       absl::FunctionRef<bool(GroupId)> keeps) {
+  {
+    const MutexLock lock(mutex_);
+    const auto own = spreads_.find({worker, attempt});
+    if (own == spreads_.end()) return std::nullopt;
+    own->second.covers = std::move(covers);
+    own->second.hold.until = std::max(own->second.hold.until, until);
+  }
+  std::vector<GroupId> ranges = ranges_of(worker, attempt);
+  std::erase_if(ranges, [&](GroupId range) { return keeps(range) || !release(range, attempt); });
+  return ranges;
+}
+
+std::vector<GroupId> WriteHolds::lift(uint32_t worker, uint64_t attempt, env::MonotonicTime until) {
+  if (is_empty_) return {};
+  std::vector<GroupId> ranges = ranges_of(worker, attempt);
+  std::erase_if(ranges, [&](GroupId range) { return !expire(range, attempt, until); });
+  const MutexLock lock(mutex_);
+  const auto own = spreads_.find({worker, attempt});
+  if (own != spreads_.end() && own->second.hold.until <= until) spreads_.erase(own);
+  is_empty_ = holds_.empty() && spreads_.empty();
+  return ranges;
+}
+
+/// A range whose share is used up takes its writes, and the cut then fails at its check.
+void WriteHolds::inherit(GroupId range, const kv::CommandView& command) {
+  std::vector<Hold> inherited;
+  {
+    const MutexLock lock(mutex_);
+    for (const auto& [owner, each] : spreads_) {
+      if (find(range, each.hold.attempt) == nullptr && would_change(command, each.hold) &&
+          each.covers(range, each.began)) {
+        inherited.push_back(each.hold);
+      }
+    }
+  }
+  for (Hold& each : inherited) {
+    if (!has_time(range, each.payer)) continue;
+    MR_COVERAGE("cut: a range inherits a hold");
+    hold(range, std::move(each));
+  }
 }
 
 void WriteHolds::charge(GroupId range, const Standing& standing) {
@@ -218,7 +293,9 @@ std::optional<kv::TxnId> WriteHolds::stuck_in(GroupId range) const {
 bool WriteHolds::is_guarding(GroupId group) const {
   if (is_empty_) return false;
   const MutexLock lock(mutex_);
-  return holds_.contains(group);
+  return holds_.contains(group) || std::ranges::any_of(spreads_, [group](const auto& each) {
+           return each.second.covers(group, each.second.began);
+         });
 }
 
 host::WriteGate::Verdict WriteHolds::judge(GroupId group, std::string_view command) {
@@ -231,6 +308,7 @@ host::WriteGate::Verdict WriteHolds::judge(GroupId group, std::string_view comma
       kv::ResultCode::kApplied) {
     return {};
   }
+  inherit(group, view);
   const env::MonotonicTime now = clock_.now();
   const MutexLock lock(mutex_);
   const auto found = holds_.find(group);

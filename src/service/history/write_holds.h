@@ -3,18 +3,24 @@
 // Holds only help a cut to succeed, so they live in memory and expire automatically.
 // The class is thread-safe.
 
+#include <absl/functional/function_ref.h>
+
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
 #include "env/clock.h"
 #include "host/write_gate.h"
+#include "kv/command.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::service {
@@ -51,7 +57,11 @@ class WriteHolds final : public host::WriteGate {
     Payer payer;
     env::MonotonicTime until;
     bool drains = false;  ///< It only refuses new locks.
+    uint32_t worker = 0;  ///< That of the range.
   };
+  /// Whether a hold that has spread since `began` applies to a range. It is called on the worker of
+  /// that range, and must not call this object.
+  using Covers = std::function<bool(GroupId range, env::MonotonicTime began)>;
 
   /// `clock` must outlive this object.
   explicit WriteHolds(const env::Clock& clock) : clock_(clock) {}
@@ -68,6 +78,21 @@ class WriteHolds final : public host::WriteGate {
   /// Like release(), unless the hold was replaced by one that lasts longer than `until`.
   bool expire(GroupId range, uint64_t attempt, env::MonotonicTime until);
 
+  // -- A hold that spreads over a worker passes to each range that it covers, at the first write
+  // which it would stop. Idle ranges thus cost nothing, and new leaders and the children of splits
+  // are held too. It also owns the holds that hold() begins for its attempt. The results name the
+  // ranges whose writes may have been waiting.
+  /// Replaces an earlier one of the same attempt. The caller must call lift() at `hold.until`.
+  std::vector<GroupId> spread(Hold hold, Covers covers);
+  /// Releases all ranges that are not kept, and continues with other ranges until a new time.
+  /// nullopt if the attempt has no hold on this worker.
+  std::optional<std::vector<GroupId>> narrow(uint32_t worker, uint64_t attempt,
+                                             env::MonotonicTime until, Covers covers,
+                                             absl::FunctionRef<bool(GroupId)> keeps);
+  /// Ends what lasts no longer than `until`.
+  std::vector<GroupId> lift(uint32_t worker, uint64_t attempt,
+                            env::MonotonicTime until = env::MonotonicTime{INT64_MAX});
+
   /// A drain has run out although this transaction was being ended.
   void note_stuck(GroupId range, kv::TxnId id);
   /// The last transaction that was noted, for at least kWindowNs. It may have ended since.
@@ -80,6 +105,12 @@ class WriteHolds final : public host::WriteGate {
   struct Standing {
     Hold hold;
     std::optional<env::MonotonicTime> delays_since{};
+  };
+  struct Spread {
+    Hold hold;
+    Covers covers;
+    env::MonotonicTime began;
+    std::set<GroupId> ranges{};  ///< Some of them may have been released.
   };
   enum class Account : uint8_t {
     kBackupCheckpoints,
@@ -105,12 +136,16 @@ class WriteHolds final : public host::WriteGate {
   /// Since when the standing holds of this account have delayed writes without being charged.
   std::optional<env::MonotonicTime> uncharged_since(const DebtKey& key) const MR_REQUIRES(mutex_);
   int64_t debt_ns(const DebtKey& key, env::MonotonicTime now) const MR_REQUIRES(mutex_);
+  std::vector<GroupId> ranges_of(uint32_t worker, uint64_t attempt) const;
+  void inherit(GroupId range, const kv::CommandView& command);
   void charge(GroupId range, const Standing& standing) MR_REQUIRES(mutex_);
 
   const env::Clock& clock_;
   std::atomic<bool> is_empty_ = true;
   mutable Mutex mutex_;
   std::map<GroupId, std::vector<Standing>> holds_ MR_GUARDED_BY(mutex_);
+  /// By worker and attempt.
+  std::map<std::pair<uint32_t, uint64_t>, Spread> spreads_ MR_GUARDED_BY(mutex_);
   /// When the delays so far will be within the share.
   std::map<DebtKey, env::MonotonicTime> paid_at_ MR_GUARDED_BY(mutex_);
   /// Holds that overlap in time delay the writes of a range once, and are charged once.

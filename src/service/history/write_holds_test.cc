@@ -67,6 +67,39 @@ TEST_F(WriteHoldsTest, OnlyChangesOfTheSpan_WaitUntilTheHoldEnds) {
   EXPECT_FALSE(waits(kv::encode_put("c", "v")));
 }
 
+TEST_F(WriteHoldsTest, SpreadHold_PassesToCoveredRangesAtTheirFirstWrite) {
+  const auto covers = [](GroupId range, env::MonotonicTime) { return range != GroupId(9); };
+  const auto waits_in = [this](uint64_t range, std::string_view key) {
+    return holds_.judge(GroupId(range), kv::encode_put(key, "v")).waits;
+  };
+  holds_.spread({1, "b", "d", snapshots_, env_.clock().now() + kHoldNs}, covers);
+  EXPECT_TRUE(waits_in(7, "c"));
+  EXPECT_FALSE(waits_in(8, "x"));
+  EXPECT_FALSE(waits_in(9, "c"));
+  EXPECT_EQ(holds_.lift(0, 1), std::vector{kRange});
+  EXPECT_FALSE(holds_.is_guarding(kRange));
+}
+
+TEST_F(WriteHoldsTest, NarrowedHold_StaysOnlyWithTheRangesThatAreKept) {
+  const env::MonotonicTime until = env_.clock().now() + kHoldNs;
+  const auto only_8 = [](GroupId range, env::MonotonicTime = {}) { return range == GroupId(8); };
+  holds_.spread({1, "b", "d", snapshots_, until}, [](GroupId, env::MonotonicTime) { return true; });
+  const SharedBytes put = kv::encode_put("c", "v");
+  EXPECT_TRUE(waits(put) && holds_.judge(GroupId(8), put).waits);
+  EXPECT_EQ(holds_.narrow(0, 1, until, only_8, only_8), std::vector{kRange});
+  EXPECT_FALSE(waits(put));
+  EXPECT_TRUE(holds_.judge(GroupId(8), put).waits);
+  env_.advance(kHoldNs);
+  EXPECT_FALSE(holds_.judge(GroupId(8), put).waits);
+}
+
+TEST_F(WriteHoldsTest, SpreadHold_SparesARangeWhoseShareIsUsedUp) {
+  use_up(snapshots_);
+  holds_.spread({2, "b", "d", snapshots_, env_.clock().now() + kHoldNs},
+                [](GroupId, env::MonotonicTime) { return true; });
+  EXPECT_FALSE(waits(kv::encode_put("c", "v")));
+}
+
 TEST_F(WriteHoldsTest, NewLocksAreRefused_AndTransactionsCanEnd) {
   const kv::Transaction part{{}, {{kv::Operation::Kind::kPut, "b", "v"}}, {}};
   const kv::TxnId id{"b", kv::Revision(kv::TxnId::kTicketBit | 1), 9};

@@ -34,6 +34,12 @@ constexpr size_t kSparedDivisor = 4;
 
 }  // namespace
 
+void HistoryBudget::keep_dropped_keys(bool keeps) {
+  const size_t bytes =
+      limit_of("bytes of dropped keys", limits_.bytes_per_node / 4, kBlockBytesMin);
+  dropped_.keep_up_to(keeps ? bytes : 0);
+}
+
 void HistoryBudget::enqueue(Sealed block) {
   const MutexLock lock(mutex_);
   oldest_first_.push_back(std::move(block));
@@ -69,7 +75,9 @@ std::optional<HistoryBudget::Sealed> HistoryBudget::take_next_to_drop(size_t byt
 void HistoryBudget::shrink(const ChangeHistory& writer) {
   const size_t bytes_max = limit_of("history bytes", limits_.bytes_per_node, 2 * kBlockBytesMin);
   std::optional<Sealed> own;
-  while (used() > bytes_max) {
+  // A test may shrink the limit below that for the keys.
+  const auto keys_bytes = [&] { return std::min(dropped_.bytes(), bytes_max / 4); };
+  while (used_.load(std::memory_order_relaxed) + keys_bytes() > bytes_max) {
     const std::optional<Sealed> oldest = take_next_to_drop(bytes_max);
     if (!oldest) break;
     const auto owner = oldest->history.lock();
@@ -175,6 +183,7 @@ void ChangeHistory::restart(kv::Revision applied) {
   // Readers at an old position now learn that their changes were dropped.
   end_ = {++next_offset_, applied};
   known_from_ = applied;
+  dropped_.reset();
   tail_ = nullptr;
   last_.reset();
   unpublished_.clear();
@@ -191,6 +200,7 @@ void ChangeHistory::drop_front() {
   const Block& front = *blocks_.front();
   bytes_ -= front.published.bytes;
   changes_ -= front.published.changes;
+  budget_->dropped_.append(dropped_, {front.data.get(), front.published.bytes}, known_from_);
   known_from_ = std::max(known_from_, front.published.last);
   blocks_.pop_front();
 }
@@ -234,6 +244,33 @@ std::optional<ChangeHistory::Slice> ChangeHistory::read(Offset from) const {
   const size_t skipped = static_cast<size_t>(from - block->begin);
   MR_ASSERT(skipped < block->published.bytes);
   return Slice{block, {block->data.get() + skipped, block->published.bytes - skipped}};
+}
+
+kv::Revision ChangeHistory::last_change() const {
+  const MutexLock lock(mutex_);
+  return blocks_.empty() ? known_from_ : std::max(known_from_, blocks_.back()->published.last);
+}
+
+bool ChangeHistory::visit_keys(kv::Revision after, kv::Revision through,
+                               absl::FunctionRef<void(std::string_view key)> take) const {
+  std::vector<Slice> slices;
+  std::optional<DroppedKeys::Chain> dropped;
+  {
+    const MutexLock lock(mutex_);
+    if (end_.applied < through) return false;
+    if (after < known_from_) dropped = dropped_;
+    for (const std::shared_ptr<Block>& block : blocks_) {
+      if (block->published.last <= after) continue;
+      slices.push_back({block, {block->data.get(), block->published.bytes}});
+    }
+  }
+  if (dropped && !DroppedKeys::visit(*dropped, after, take)) return false;
+  for (Slice& slice : slices) {
+    for (kv::Change change; next(slice.bytes, change);) {
+      if (change.revision > after && change.revision <= through) take(change.key);
+    }
+  }
+  return true;
 }
 
 bool ChangeHistory::next(std::string_view& bytes, kv::Change& change) {

@@ -1,6 +1,8 @@
 #pragma once
 // The latest changes of one group, kept in memory for clients that watch its keys.
 
+#include <absl/functional/function_ref.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +17,7 @@
 #include "base/mutex.h"
 #include "kv/change_observer.h"
 #include "kv/types.h"
+#include "service/watch/dropped_keys.h"
 
 namespace multiraft::service {
 
@@ -34,7 +37,9 @@ class HistoryBudget {
  public:
   explicit HistoryBudget(HistoryLimits limits) : limits_(limits) {}
   const HistoryLimits& limits() const { return limits_; }
-  size_t used() const { return used_.load(std::memory_order_relaxed); }
+  size_t used() const { return used_.load(std::memory_order_relaxed) + dropped_.bytes(); }
+  /// While this is on, the keys of dropped changes may take a quarter of the memory.
+  void keep_dropped_keys(bool keeps);
 
  private:
   friend class ChangeHistory;
@@ -55,6 +60,7 @@ class HistoryBudget {
 
   const HistoryLimits limits_;
   std::atomic<size_t> used_{0};
+  DroppedKeys dropped_;
   Mutex mutex_;
   std::deque<Sealed> oldest_first_ MR_GUARDED_BY(mutex_);
   /// Blocks of modest groups that have left `oldest_first_`.
@@ -103,6 +109,12 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
   };
   /// The changes at `from`, as far as they are in one block; empty at the end. nullopt: dropped.
   std::optional<Slice> read(Offset from) const;
+  /// No later change has been published.
+  kv::Revision last_change() const;
+  /// Passes the keys of all changes in (after, through], and perhaps of others. They may repeat.
+  /// False if some of them are unknown.
+  bool visit_keys(kv::Revision after, kv::Revision through,
+                  absl::FunctionRef<void(std::string_view key)> take) const;
   /// Removes the first change from `bytes`. False at the end.
   static bool next(std::string_view& bytes, kv::Change& change);
 
@@ -149,7 +161,8 @@ class ChangeHistory : public std::enable_shared_from_this<ChangeHistory> {
   std::deque<std::shared_ptr<Block>> blocks_ MR_GUARDED_BY(mutex_);
   size_t bytes_ MR_GUARDED_BY(mutex_) = 0;
   size_t changes_ MR_GUARDED_BY(mutex_) = 0;
-  kv::Revision known_from_ MR_GUARDED_BY(mutex_);  ///< All later changes are here.
+  kv::Revision known_from_ MR_GUARDED_BY(mutex_);     ///< All later changes are here.
+  DroppedKeys::Chain dropped_ MR_GUARDED_BY(mutex_);  ///< It ends at `known_from_`.
   End end_ MR_GUARDED_BY(mutex_);
   bool last_is_queued_ MR_GUARDED_BY(mutex_) = false;  ///< In the budget.
 };

@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,11 +18,11 @@ class HistoryBudgetTest : public ::testing::Test {
   std::shared_ptr<ChangeHistory> new_history() {
     return histories_.emplace_back(std::make_shared<ChangeHistory>(budget_, kv::Revision(0)));
   }
-  static void write(ChangeHistory& history, size_t value_bytes) {
+  static void write(ChangeHistory& history, size_t value_bytes, std::string_view key = "key") {
     const std::string value(value_bytes, 'v');
     kv::Change change;
     change.revision = history.written_through() + 1;
-    change.key = "key";
+    change.key = key;
     change.value = value;
     history.add(change);
     history.publish(change.revision);
@@ -36,6 +38,13 @@ class HistoryBudgetTest : public ::testing::Test {
     }
     return count;
   }
+  static std::optional<std::set<std::string>> keys_after(const ChangeHistory& history,
+                                                         uint64_t revision) {
+    std::set<std::string> keys;
+    const bool is_known = history.visit_keys(kv::Revision(revision), history.written_through(),
+                                             [&](std::string_view key) { keys.emplace(key); });
+    return is_known ? std::optional(keys) : std::nullopt;
+  }
   /// Groups that take one large write and then stay idle.
   void add_idle_groups(int count) {
     for (int i = 0; i < count; ++i) write(*new_history(), kNodeBytes / 8);
@@ -49,6 +58,39 @@ class HistoryBudgetTest : public ::testing::Test {
       std::make_shared<HistoryBudget>(HistoryLimits{.bytes_per_node = kNodeBytes});
   std::vector<std::shared_ptr<ChangeHistory>> histories_;
 };
+
+TEST_F(HistoryBudgetTest, KeysOfDroppedChanges_AreKnownOnlyWhileTheyAreWanted) {
+  const auto history = new_history();
+  for (int i = 0; i < 40; ++i) write(*history, kNodeBytes / 10, "unwanted");
+  budget_->keep_dropped_keys(true);
+  write(*history, 10, "rare");
+  for (int i = 0; i < 40; ++i) write(*history, kNodeBytes / 10);
+  EXPECT_FALSE(history->find(kv::Revision(40)));
+  EXPECT_TRUE(keys_after(*history, 40).value().contains("rare"));
+  EXPECT_FALSE(keys_after(*history, 0));
+  budget_->keep_dropped_keys(false);
+  EXPECT_FALSE(keys_after(*history, 40));
+}
+
+TEST_F(HistoryBudgetTest, KeysOfDroppedChanges_StayWithinTheBudget_AndAreNeverListedInPart) {
+  budget_->keep_dropped_keys(true);
+  const auto history = new_history();
+  constexpr uint64_t kChanges = 20'000;
+  const auto key_at = [](uint64_t revision) {
+    return std::string(100, 'k') + std::to_string(revision);
+  };
+  for (uint64_t i = 1; i <= kChanges; ++i) write(*history, 1'000, key_at(i));
+  EXPECT_LE(budget_->used(), kNodeBytes);
+  uint64_t known = 0;
+  for (uint64_t after = 0; after < kChanges; after += 100) {
+    const auto keys = keys_after(*history, after);
+    if (!keys) continue;
+    known = std::max(known, kChanges - after);
+    for (uint64_t i = after + 1; i <= kChanges; ++i) ASSERT_TRUE(keys->contains(key_at(i)));
+  }
+  EXPECT_GT(known, 2 * kNodeBytes / 1'100);
+  EXPECT_LT(known, kChanges);
+}
 
 TEST_F(HistoryBudgetTest, IdleGroups_LoseTheirLastBlocks_AndLeaveSpaceForABusyOne) {
   add_idle_groups(150);

@@ -1,12 +1,15 @@
 #pragma once
-// Whether some keys of a range have changed between two of its states.
+// Which keys of a range have changed between two of its states.
 
 #include <absl/functional/function_ref.h>
 
 #include <optional>
 #include <string_view>
 
+#include "base/span.h"
+#include "kv/pins/history_reads.h"
 #include "service/watch/change_history.h"
+#include "service/watch/watch_dispatcher.h"
 
 namespace multiraft::service {
 
@@ -28,5 +31,15 @@ inline bool has_changed(const ChangeHistory& history, kv::Revision since, kv::Re
   }
   return false;
 }
+
+/// Like has_changed(), also across the splits and merges that have brought the keys to the range.
+bool have_keys_changed(const WatchDispatcher& feeds, GroupId range, Span keys, kv::Revision since,
+                       kv::Revision through);
+/// No entry after the result and up to `through` has changed or brought any key.
+kv::Revision last_change_of(GroupFeed& feed, kv::Revision through);
+/// See kv::ChangesRequest::list_keys. Any thread.
+std::optional<kv::ChangedKeys> list_changed_keys(const WatchDispatcher& feeds, GroupId range,
+                                                 Span keys, kv::Revision after,
+                                                 kv::Revision through);
 
 }  // namespace multiraft::service

@@ -222,6 +222,30 @@ std::optional<WatchDispatcher::Lineage> WatchDispatcher::lineage_of(GroupId rang
                                                                     const std::string& start,
                                                                     const std::string& end,
                                                                     kv::Revision from) const {
+  std::optional<Lineage> lineage = trace(range, start, end, from);
+  if (!lineage || !lineage->through) return lineage;
+  // A replica that came by a snapshot may have missed merges, and so knows too few ancestors.
+  const std::shared_ptr<GroupFeed> feed = find_with_absorbed(range);
+  return feed && feed->history().find(*lineage->through) ? lineage : std::nullopt;
+}
+
+std::optional<std::vector<HistoryPiece>> WatchDispatcher::pieces_of(GroupId range,
+                                                                    const std::string& start,
+                                                                    const std::string& end,
+                                                                    kv::Revision after,
+                                                                    kv::Revision through) const {
+  std::optional<Lineage> lineage = trace(range, start, end, after);
+  std::shared_ptr<GroupFeed> feed = find(range);
+  if (!lineage || lineage->is_pending || !feed) return std::nullopt;
+  lineage->pieces.push_back(
+      {std::move(feed), start, end, lineage->through.value_or(after), through});
+  return std::move(lineage->pieces);
+}
+
+std::optional<WatchDispatcher::Lineage> WatchDispatcher::trace(GroupId range,
+                                                               const std::string& start,
+                                                               const std::string& end,
+                                                               kv::Revision from) const {
   Lineage lineage;
   size_t bytes = 0;
   Holders holders;
@@ -249,8 +273,6 @@ std::optional<WatchDispatcher::Lineage> WatchDispatcher::lineage_of(GroupId rang
     }
     if (is_present) {
       if (since == from) break;
-      // A replica that came by a snapshot may have missed merges, and so knows too few ancestors.
-      if (!feed->history().find(since)) return std::nullopt;
       lineage.is_pending = feed->history().end().applied < since;
       if (lineage.is_pending) break;
       lineage.through = since;

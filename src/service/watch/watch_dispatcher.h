@@ -137,6 +137,12 @@ class WatchDispatcher final : public kv::ChangeObserver {
   /// this node lacks the feed of a range that had some of the keys.
   std::optional<Lineage> lineage_of(GroupId range, const std::string& start, const std::string& end,
                                     kv::Revision from) const;
+  /// The same for a caller that also reads the range's own feed, and so notices if that has a gap.
+  /// It is the last piece. nullopt also while a merge is pending.
+  std::optional<std::vector<HistoryPiece>> pieces_of(GroupId range, const std::string& start,
+                                                     const std::string& end, kv::Revision after,
+                                                     kv::Revision through) const;
+  void keep_dropped_keys(bool keeps) { budget_->keep_dropped_keys(keeps); }
   /// True if somebody on this node waits for changes of the group.
   bool is_watched(GroupId group) const;
   /// True if a key of the group has changed since this process opened its state.
@@ -152,6 +158,8 @@ class WatchDispatcher final : public kv::ChangeObserver {
     kv::Revision parent_through;  ///< The parent's changes of its keys end here.
   };
 
+  std::optional<Lineage> trace(GroupId range, const std::string& start, const std::string& end,
+                               kv::Revision from) const;
   std::shared_ptr<GroupFeed> find(GroupId group) const;
   /// Also finds the feed of a range that was absorbed.
   std::shared_ptr<GroupFeed> find_with_absorbed(GroupId range) const;

@@ -3,11 +3,13 @@
 
 #include <zstd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include "base/limits.h"
 #include "multiraft/status.h"
 #include "wire/snapshot_frames.h"
 
@@ -20,6 +22,11 @@ struct ChunkTotals {
   uint32_t content_checksum = 0;
 
   void add(std::string_view content);
+  /// How long a broken stream waits to be resumed. The more it has carried, the more would be lost.
+  int64_t resume_ns(int64_t least_ns) const {
+    return least_ns * static_cast<int64_t>(
+                          std::min<uint64_t>(1 + content_bytes / limits::kSnapshotResumeBytes, 10));
+  }
   wire::SnapshotEnd end() const { return {chunks, content_bytes, content_checksum}; }
 };
 

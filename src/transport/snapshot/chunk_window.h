@@ -46,6 +46,7 @@ class ChunkWindow {
   /// True if next() has returned null and `chunks` chunks are the whole snapshot.
   bool ends_with(uint64_t chunks) const { return source_ended_ && chunks == read(); }
   uint64_t acknowledged() const { return acknowledged_; }
+  const ChunkTotals& totals() const { return packer_.totals(); }
   wire::SnapshotEnd end() const { return packer_.totals().end(); }
   /// Destroys the source, which may hold memory or files.
   void release_source() { source_.reset(); }

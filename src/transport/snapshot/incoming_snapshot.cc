@@ -49,7 +49,7 @@ void IncomingSnapshot::detach(Listener& listener) {
 }
 
 void IncomingSnapshot::expire_later() {
-  const int64_t resume_ns = context_->options.snapshot_resume_max_ns;
+  const int64_t resume_ns = unpacker_.totals().resume_ns(context_->options.snapshot_resume_max_ns);
   expiry_.set(context_->now() + resume_ns, weak_from_this(), [this] {
     // The caller of finish() still gets its answer.
     if (phase_ == Phase::kFinishing) return expire_later();

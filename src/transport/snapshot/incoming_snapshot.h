@@ -16,7 +16,7 @@ namespace multiraft::transport {
 ///   asking --accepted--> taking --end--> finishing --> done
 ///      \______________ refusal, error ________________/^
 ///
-/// Without a connection it is kept for `snapshot_resume_max_ns`, then discarded. The result is kept
+/// Without a connection it is kept for ChunkTotals::resume_ns(), then discarded. The result is kept
 /// for the same time after the end, for a sender that has not received it.
 class IncomingSnapshot final : public std::enable_shared_from_this<IncomingSnapshot> {
  public:

@@ -65,7 +65,7 @@ void OutgoingSnapshot::lost(const Status& why) {
     moved_ = false;
     backoff_.reset();
   }
-  if (now - lost_at_ >= context_->options.snapshot_resume_max_ns) {
+  if (now - lost_at_ >= window_.totals().resume_ns(context_->options.snapshot_resume_max_ns)) {
     MR_COVERAGE("snapshot stream given up after a break");
     return finish(why);
   }

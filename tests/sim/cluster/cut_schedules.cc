@@ -53,16 +53,17 @@ void CutSchedules::sent(const std::string& host, const wire::Request& request) {
     return;
   const auto round = keyspace::decode_cut_request(request.payload.view());
   if (!round || (round->stage != Stage::kHold && round->stage != Stage::kCheck)) return;
-  const auto led = std::ranges::find_if(round->ranges, [&](const auto& range) {
-    return round->stage == Stage::kHold || range.leads;
-  });
-  if (led == round->ranges.end() || !random_.chance(round->is_checkpoint ? 0.7 : 0.3)) return;
+  if (!random_.chance(round->is_checkpoint ? 0.7 : 0.3)) return;
+  // An incremental round need not name its ranges.
+  const GroupId range = round->ranges.empty()
+                            ? orders_.any_range()
+                            : round->ranges[random_.below(round->ranges.size())].id;
   Race race = random_.chance(0.5) ? Race::kBurst : Race::kBoundaries;
   if (round->stage == Stage::kHold && random_.chance(0.7)) race = Race::kCommit;
   if (round->stage == Stage::kCheck && random_.chance(round->is_checkpoint ? 0.8 : 0.1)) {
     race = Race::kResponse;
   }
-  machines_.later(0, [this, host, range = led->id, race] { delay_round(host, range, race); });
+  machines_.later(0, [this, host, range, race] { delay_round(host, range, race); });
 }
 
 /// The request to the leader of this range, or its response, arrives after the holds have run out.

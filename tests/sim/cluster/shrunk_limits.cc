@@ -20,7 +20,10 @@ constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
                                                  "bytes per page of changes",
                                                  "rows per trim",
                                                  "nanoseconds of a first hold",
-                                                 "seconds of an open snapshot"};
+                                                 "seconds of an open snapshot",
+                                                 "ranges of an incremental cut",
+                                                 "milliseconds behind a feed",
+                                                 "listed changed keys"};
 
 /// A group forgets an idempotency key only if these limits are small, which shrink together.
 std::string_view family_of(std::string_view name) {

@@ -14,7 +14,7 @@ from .errors import InvalidRequest
 KEY_BYTES_MAX = 4096
 VALUE_BYTES_MAX = 8 << 20
 TTL_SECONDS_MAX = 31_536_000
-POSITION_BYTES_MAX = 4 << 20
+POSITION_BYTES_MAX = 32 << 20
 
 Data = str | bytes | bytearray | memoryview
 Json = dict[str, Any]
