@@ -50,6 +50,8 @@ struct Request {
   /// Gets the status and the fields of a response before a BodySink gets its first bytes. The
   /// reader of a watch finds Multiraft-History here, which it needs if the stream breaks.
   std::function<void(const Response&)> on_stream{};
+  /// Added to Options::timeout_ms, for a request that has work in very many ranges.
+  uint32_t extra_timeout_ms = 0;
 };
 
 struct Response {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/limits.h"
 #include "client/api/backups.h"
 #include "client/api/cluster.h"
 #include "client/api/groups.h"
@@ -111,6 +112,11 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key) {
   if (!page) return page.status();
   if (page->ranges.empty() || page->ranges.front().id == 0) return no_answer("a range");
   return listed_range(page->ranges.front());
+}
+
+uint64_t count_ranges(client::Client& client) {
+  const auto page = send(client, client_api::count_ranges().once());
+  return page ? std::min<uint64_t>(page->total.value_or(0), limits::kGroupsMax) : 0;
 }
 
 Result<std::vector<RangeAnswer>> list_ranges(client::Client& client) {

@@ -26,6 +26,8 @@ struct RangeAnswer {
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// All ranges, by their first keys. If they change meanwhile, the list may have gaps and overlaps.
 Result<std::vector<RangeAnswer>> list_ranges(client::Client& client);
+/// 0 if the node does not say, for example because the user may not list ranges.
+uint64_t count_ranges(client::Client& client);
 /// The API addresses of the nodes that are live.
 Result<std::map<NodeId, std::string>> ask_live_addresses(client::Client& client);
 Result<uint64_t> ask_cluster_version(client::Client& client);

@@ -1,5 +1,7 @@
 #include "backup/archive_writer.h"
+#include "backup/piece_plan.h"
 
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -26,7 +28,8 @@ Result<std::vector<std::string>> ArchiveWriter::list_remains() {
     remains.push_back(name);
   }
   for (const std::string& name : listing->directories) {
-    if (name != "lost+found") return not_empty(name);
+    if (name != "lost+found" && name != kPiecesDirectory) return not_empty(name);
+    has_pieces_ |= name == kPiecesDirectory;
   }
   return remains;
 }
@@ -41,13 +44,51 @@ Status ArchiveWriter::begin() {
     (void)storage_.remove(kClaimName);
     return remains.status();
   }
+  // The plan goes first, so that it never names files that are gone.
+  if (has_pieces_) MR_RETURN_IF_ERROR(storage_.remove_tree(kPiecesDirectory));
   for (const std::string& name : *remains) MR_RETURN_IF_ERROR(remove(name));
   return Status::ok();
 }
 
+Status ArchiveWriter::begin_again(std::string token) {
+  MR_RETURN_IF_ERROR(check_claim());
+  token_ = std::move(token);
+  MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
+  return storage_.remove_tree(kPiecesDirectory);
+}
+
+/// The claim begins with the token of the plan, so the processes that have joined continue.
+Status ArchiveWriter::continue_after(const std::string& token) {
+  MR_RETURN_IF_ERROR(list_remains().status());
+  token_ = token + "." + token_;
+  MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
+  Status is_unfinished = list_remains().status();
+  if (!is_unfinished) (void)storage_.remove(kClaimName);
+  return is_unfinished;
+}
+
+void ArchiveWriter::join(std::string token) {
+  token_ = std::move(token);
+  is_owner_ = false;
+}
+
+void ArchiveWriter::remove_unlisted(const Archive& archive) {
+  (void)storage_.remove_tree(kPiecesDirectory);
+  const Result<storage::Listing> listing = storage_.list("");
+  if (!listing) return;
+  std::set<std::string_view> listed;
+  for (const ArchiveFile& file : archive.files) listed.insert(file.name);
+  for (const std::string& name : listing->files) {
+    if (is_file_name(name) && !listed.contains(name) && !storage_.remove(name)) return;
+  }
+  for (const std::string& name : listing->leftovers) (void)storage_.remove(name);
+}
+
 Status ArchiveWriter::check_claim() {
   const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
-  if (claim && *claim == token_) return Status::ok();
+  if (claim && (*claim == token_ || (!is_owner_ && claim->starts_with(token_ + ".")))) {
+    return Status::ok();
+  }
   const StatusCode code = claim.status().code();
   // The other writer may have finished, or may use another key.
   if (!claim && code != StatusCode::kNotFound && code != StatusCode::kInvalidArgument) {

@@ -20,6 +20,14 @@ class ArchiveWriter {
   /// Removes what an interrupted backup has left. kAlreadyExists if the place holds a complete one,
   /// or anything else but the lost+found of a file system.
   Status begin();
+  /// For another plan of the same backup. It keeps the files, but ends all who have joined.
+  Status begin_again(std::string token);
+  /// Instead of begin(): takes over the backup whose plan has this token, and keeps its files.
+  Status continue_after(const std::string& token);
+  /// Instead of begin(): adds files to that backup, whoever owns it. It must not call finish().
+  void join(std::string token);
+  /// For the plan of a backup.
+  const std::string& token() const { return token_; }
   Result<std::unique_ptr<storage::FileWriter>> create(const std::string& name);
   /// Finishes a file from create().
   Status commit(storage::FileWriter& file);
@@ -27,14 +35,19 @@ class ArchiveWriter {
   Status remove(const std::string& name);
   /// From here on the backup is complete, also after a crash.
   Status finish(const Archive& archive);
+  /// After finish(): removes the plan, and the files of ranges that were saved twice.
+  void remove_unlisted(const Archive& archive);
+  /// kConflict once the backup is complete or replaced.
+  Status check_claim();
 
  private:
   /// The files that an interrupted backup has left.
   Result<std::vector<std::string>> list_remains();
-  Status check_claim();
 
   storage::Storage& storage_;
-  const std::string token_;
+  std::string token_;
+  bool is_owner_ = true;
+  bool has_pieces_ = false;  ///< Found by list_remains().
 };
 
 }  // namespace multiraft::backup

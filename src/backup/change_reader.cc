@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "backup/change_parser.h"
 #include "backup/outage.h"
 #include "base/limits.h"
 #include "client/api/keys.h"
@@ -31,30 +32,9 @@ client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
   if (!feed.session.empty()) body["session"] = feed.session;
   if (feed.part) body["part"] = *feed.part;
   if (feed.reports_idle) body["idle"] = true;
-  client::Request request = client_api::read_feed(feed.name, body).request;
+  client::Request request = client_api::read_feed(feed.name, body).for_ranges(feed.ranges).request;
   if (feed.has_heartbeats) request.fields.push_back({"Multiraft-Heartbeat", "true"});
   return request;
-}
-
-/// A span with a missing boundary would delete more keys than it should.
-std::optional<KeyChange> change_in(const client::ServerEvent& event) {
-  using Kind = KeyChange::Kind;
-  const auto etag_text = [](uint64_t etag) { return etag != 0 ? std::to_string(etag) : ""; };
-  if (event.name != "delete_span") {
-    auto change = responses::from_text<responses::Change>(event.data);
-    if (change.key.empty()) return std::nullopt;
-    return KeyChange{.kind = event.name == "put" ? Kind::kPut : Kind::kDelete,
-                     .key = std::move(change.key),
-                     .value = std::move(change.value).value_or(""),
-                     .etag = etag_text(change.etag),
-                     .expires_at = change.expires_at.value_or("")};
-  }
-  auto span = responses::from_text<responses::DeletedSpan<responses::Owned>>(event.data);
-  if (!span.start || !span.end) return std::nullopt;
-  return KeyChange{.kind = Kind::kDeleteSpan,
-                   .key = std::move(*span.start),
-                   .end = std::move(*span.end),
-                   .etag = etag_text(span.etag)};
 }
 
 client::Request watch_request(const ChangeQuery& query) {
@@ -74,8 +54,8 @@ client::Request watch_request(const ChangeQuery& query) {
 /// The events of one response. The changes that it still holds at its end come again.
 class ChangeResponse {
  public:
-  ChangeResponse(std::string position, ChangeConsumer& consumer)
-      : point_(std::move(position)), consumer_(consumer) {}
+  ChangeResponse(env::Environment& env, std::string position, ChangeConsumer& consumer)
+      : position_(std::move(position)), parser_(env), consumer_(consumer) {}
 
   bool feed(std::string_view bytes) {
     if (!events_.feed(bytes) && status_) {
@@ -87,24 +67,27 @@ class ChangeResponse {
   }
   bool is_abandoned() const { return is_abandoned_; }
   const Status& status() const { return status_; }
-  const std::string& position() const { return point_.position(); }
+  const std::string& position() const { return position_; }
   bool has_position() const { return has_position_; }
 
  private:
   Status take(const client::ServerEvent& event) {
     if (event.name == "put" || event.name == "delete" || event.name == "delete_span") {
-      std::optional<KeyChange> change = change_in(event);
-      if (!change) {
-        return {
-            StatusCode::kInternal,
-            "the stream has a change without a key; check the endpoint and any proxy before it"};
-      }
-      if (!point_.hold(std::move(*change), event.data.size())) {
+      held_bytes_ += sizeof(KeyChange) + event.data.size();
+      if (held_bytes_ > client_core::kHeldBytesMax) {
         return {StatusCode::kTooLarge, client_core::kTooManyHeldChanges};
       }
+      parser_.add(event);
     }
     if (event.id.empty()) return Status::ok();
-    MR_RETURN_IF_ERROR(consumer_.take(point_.advance(event.id)));
+    const std::optional<std::vector<KeyChange>> changes = parser_.take();
+    if (!changes) {
+      return {StatusCode::kInternal,
+              "the stream has a change without a key; check the endpoint and any proxy before it"};
+    }
+    position_ = event.id;
+    held_bytes_ = 0;
+    MR_RETURN_IF_ERROR(consumer_.take(*changes));
     has_position_ = true;
     if (event.name != "checkpoint" && event.name != "idle") return consumer_.pass(event.id);
     has_checkpoint_ = true;
@@ -114,7 +97,9 @@ class ChangeResponse {
                                 : consumer_.checkpoint(checkpoint);
   }
 
-  client_core::ResumePoint<KeyChange, std::string> point_;
+  std::string position_;
+  ChangeParser parser_;
+  size_t held_bytes_ = 0;
   ChangeConsumer& consumer_;
   client::EventStream events_{[this](const client::ServerEvent& event) {
     if (status_) status_ = take(event);
@@ -135,7 +120,7 @@ client_api::Failure read_changes(client::Client& client, env::Environment& env, 
        (void)client_api::pause(env, is_abandoned ? 0 : kReconnectNs)) {
     consumer.note_connection();
     client::Request request = query.feed ? feed_request(query, *query.feed) : watch_request(query);
-    ChangeResponse events(query.position, consumer);
+    ChangeResponse events(env, query.position, consumer);
     client_api::Failure end = client.call(
         std::move(request), [&events](std::string_view bytes) { return events.feed(bytes); });
     if (!events.status()) return events.status();

@@ -59,6 +59,7 @@ struct FeedRoute {
   bool reports_idle = false;
   bool has_heartbeats = false;  ///< Bytes arrive every second, also while nothing changes.
   std::optional<uint32_t> part{};
+  uint64_t ranges = 0;  ///< See client_api::Call::for_ranges().
 };
 
 struct ChangeQuery {

@@ -72,7 +72,7 @@ client_api::Failure FeedReader::run(std::string position) {
                     .checkpoint_ns = options_.checkpoint_ns,
                     .waits_at_start = true,
                     .feed = FeedRoute{options_.name, session_, options_.reports_idle,
-                                      options_.has_heartbeats, options_.part}};
+                                      options_.has_heartbeats, options_.part, options_.ranges}};
   failure = read_changes(client_, env_, std::move(query), *this);
   return refused_ack_ ? *refused_ack_ : *failure;
 }
@@ -111,7 +111,9 @@ client_api::MaybeFailure FeedReader::make_compact(const responses::Feed& feed) {
   if (feed.span.end) definition["end_base64"] = encode_base64(*feed.span.end);
   if (!feed.user.empty()) definition["user"] = feed.user;
   return retry(env_, patience_, [&] {
-    return send(client_, client_api::put_feed(options_.name, definition)).failure();
+    return send(client_,
+                client_api::put_feed(options_.name, definition).for_ranges(options_.ranges))
+        .failure();
   });
 }
 
@@ -124,7 +126,8 @@ client_api::MaybeFailure FeedReader::open_session(const std::string& position) {
   // A late copy of this request then returns the same session, instead of ending it.
   body["instance"] = std::to_string(env_.random_u64());
   return retry(env_, patience_, [&] {
-    const auto opened = send(client_, client_api::open_feed(options_.name, body));
+    const auto opened =
+        send(client_, client_api::open_feed(options_.name, body).for_ranges(options_.ranges));
     if (opened) session_ = opened->session;
     return opened.failure();
   });
@@ -162,7 +165,9 @@ Status FeedReader::acknowledge() {
   if (!session_.empty()) body["session"] = session_;
   if (options_.part) body["part"] = *options_.part;
   client_api::MaybeFailure failure =
-      send(ack_client_, client_api::acknowledge_feed(options_.name, body)).failure();
+      send(ack_client_,
+           client_api::acknowledge_feed(options_.name, body).for_ranges(options_.ranges))
+          .failure();
   if (!failure) unacknowledged_.clear();
   if (!failure || is_outage(*failure)) return Status::ok();
   refused_ack_ = std::move(failure);

@@ -44,6 +44,7 @@ struct FeedOptions {
   /// For a run without a position: any position that this consumer has had, which identifies it.
   std::string former_position{};
   std::optional<uint32_t> part{};  ///< Of a feed that workers share.
+  uint64_t ranges = 0;             ///< See client_api::Call::for_ranges().
 };
 
 /// Blocks; one thread.

@@ -38,7 +38,9 @@ class GroupFetcher {
   /// Checks the state with `reader`, and retries a download that breaks. False if a node says that
   /// there is no such group. The file is written only if the result is true.
   Result<bool> fetch(const Order& order, StateReader& reader);
-  /// True if a fetch has failed since the last call because its snapshot has expired.
+  /// True if a fetch has failed because its snapshot has expired.
+  bool has_snapshot_expired() const { return has_snapshot_expired_; }
+  /// The same, and forgets it.
   bool take_expiry() { return has_snapshot_expired_.exchange(false); }
 
  private:

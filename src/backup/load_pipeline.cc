@@ -72,7 +72,24 @@ Result<uint64_t> LoadPipeline::mark_store(const File& file) {
   return checksum;
 }
 
+bool LoadPipeline::is_loaded_by_others(const File& file) {
+  if (!options_.files_done) return false;
+  uint64_t done = 0;
+  {
+    const MutexLock lock(mutex_);
+    done = files_done_;
+  }
+  if (file.number >= done) done = options_.files_done();
+  const MutexLock lock(mutex_);
+  files_done_ = std::max(files_done_, done);
+  if (file.number >= files_done_) return false;
+  mark_.end_file(file.number);
+  meter_.add_done();
+  return true;
+}
+
 Status LoadPipeline::read(const File& file) {
+  if (is_loaded_by_others(file)) return Status::ok();
   const Result<uint64_t> checksum = file.is_store ? mark_store(file) : uint64_t{0};
   if (!checksum) return checksum.status();
   const RecordSink skip =

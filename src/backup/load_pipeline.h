@@ -34,6 +34,9 @@ class LoadPipeline {
     /// Gets a position up to which all rows are acknowledged. Called by one thread at a time.
     std::function<Status(registry::RestorePosition)> record{};
     Progress progress{};
+    /// The files with lower numbers than its result have been loaded by other processes. It is
+    /// called before a file is read, on several threads. May be null.
+    std::function<uint64_t()> files_done{};
   };
   /// The references outlive it. `files` are in the order of their numbers.
   LoadPipeline(env::Environment& env, NodeClients& nodes, KeyLoader& loader,
@@ -43,6 +46,7 @@ class LoadPipeline {
   Status run();
 
  private:
+  bool is_loaded_by_others(const File& file);
   Status read(const File& file);
   /// Binds the store to its file, and returns the value for kv::Load::file.
   Result<uint64_t> mark_store(const File& file);
@@ -65,6 +69,7 @@ class LoadPipeline {
   std::vector<env::Executor*> free_senders_ MR_GUARDED_BY(mutex_);
   LowWaterMark mark_ MR_GUARDED_BY(mutex_);
   uint64_t unrecorded_pieces_ MR_GUARDED_BY(mutex_) = 0;
+  uint64_t files_done_ MR_GUARDED_BY(mutex_) = 0;
   bool is_recording_ MR_GUARDED_BY(mutex_) = false;
   Status error_ MR_GUARDED_BY(mutex_);
 };

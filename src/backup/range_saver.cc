@@ -49,7 +49,6 @@ RangeSaver::RangeSaver(const Clients& clients, NodeClients& nodes, GroupFetcher&
 
 Status RangeSaver::run() {
   Meter meter(clients_.environment(), options_.progress, "saving", "ranges", 0);
-  size_t files = 0;
   for (int round = 0; !cover_.covers({}); ++round) {
     if (round == kRoundsMax) {
       return {StatusCode::kUnavailable,
@@ -62,13 +61,19 @@ Status RangeSaver::run() {
     std::vector<Task> tasks;
     for (RangeAnswer& range : *ranges) {
       if (cover_.covers({range.start, range.end})) continue;
-      tasks.push_back({std::move(range), "range-" + std::to_string(++files)});
+      tasks.push_back({std::move(range), next_name()});
     }
     meter.set_remaining(tasks.size());
     MR_RETURN_IF_ERROR(run_round(tasks, meter));
   }
-  meter.finish();
+  if (options_.last_file == 0) meter.finish();
   return Status::ok();
+}
+
+Result<std::optional<SavedSpan>> RangeSaver::save_once(const RangeAnswer& range, Meter& meter) {
+  Task task{.range = range, .name = next_name(), .is_patient = false};
+  MR_RETURN_IF_ERROR(run_task(task, meter));
+  return std::move(task.saved);
 }
 
 Status RangeSaver::run_round(std::vector<Task>& tasks, Meter& meter) {
@@ -87,7 +92,8 @@ Status RangeSaver::run_round(std::vector<Task>& tasks, Meter& meter) {
     if (!task.saved) continue;
     obstacles_.erase(task.range.start);
     for (const SavedSpan& replaced : cover_.add(std::move(*task.saved))) {
-      if (replaced.file) MR_RETURN_IF_ERROR(writer_.remove(replaced.file->name));
+      if (replaced.file && options_.last_file == 0)
+        MR_RETURN_IF_ERROR(writer_.remove(replaced.file->name));
     }
   }
   return status && failures_max > 1 ? clients_.pause(pause_after_ns(failures_max)) : status;
@@ -97,6 +103,7 @@ Status RangeSaver::run_task(Task& task, Meter& meter) {
   StateReader reader;
   std::optional<LockedKeys> undecided;
   const Result<bool> exists = fetch(task, meter, reader, undecided);
+  if (!exists && !task.is_patient) return exists.status();
   if (!exists) return leave_out(task, exists.status(), meter);
   const kv::RangeDescriptor state = *exists ? reader.summary().descriptor : kv::RangeDescriptor();
   task.obstacle = *exists ? find_obstacle(state, task.range) : kNoRangeFound;
@@ -113,7 +120,7 @@ Result<bool> RangeSaver::fetch(const Task& task, Meter& meter, StateReader& read
                             &meter};
   // A snapshot outlasts the failure of a node, so the range is worth waiting for.
   client_api::Patience patience = clients_.patience();
-  patience.attempts_max = options_.snapshot.empty() ? 1 : kRangeAttempts;
+  patience.attempts_max = options_.snapshot.empty() || !task.is_patient ? 1 : kRangeAttempts;
   patience.pause_min_ns = kRangePauseNs;
   Result<bool> exists = false;
   const client_api::MaybeFailure failure = retry(clients_.environment(), patience, [&] {

@@ -1,8 +1,11 @@
 #pragma once
 // Saves the sharded keyspace, several ranges at once, while its ranges split and merge.
 
+#include <atomic>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/group_fetcher.h"
@@ -20,11 +23,21 @@ class RangeSaver {
     size_t parallel = 1;
     bool accepts_missing = false;
     Progress progress;
+    /// The names of its files follow this number. If it is not 0, other processes may rely on
+    /// the files of the backup, so none is removed.
+    uint64_t last_file = 0;
   };
   /// The references outlive it.
   RangeSaver(const Clients& clients, NodeClients& nodes, GroupFetcher& fetcher,
              ArchiveWriter& writer, Options options);
 
+  /// These keys have a file already.
+  void add_saved(SavedSpan span) { cover_.add(std::move(span)); }
+  /// Makes one attempt at a range, for a piece. nullopt if its boundaries have changed. Any thread.
+  Result<std::optional<SavedSpan>> save_once(const RangeAnswer& range, Meter& meter);
+  Status check_claim() { return writer_.check_claim(); }
+  bool has_snapshot_expired() const { return fetcher_.has_snapshot_expired(); }
+  bool accepts_missing() const { return options_.accepts_missing; }
   /// Blocks. After an error, cover() names the files that were written.
   Status run();
   const KeyCover& cover() const { return cover_; }
@@ -34,9 +47,11 @@ class RangeSaver {
     RangeAnswer range;
     std::string name;
     std::optional<SavedSpan> saved{};
+    bool is_patient = true;
     const char* obstacle = nullptr;  ///< Why the range is left to the next round.
   };
 
+  std::string next_name() { return "range-" + std::to_string(++last_file_); }
   Status run_round(std::vector<Task>& tasks, Meter& meter);
   Status run_task(Task& task, Meter& meter);
   Result<bool> fetch(const Task& task, Meter& meter, StateReader& reader,
@@ -50,6 +65,7 @@ class RangeSaver {
   GroupFetcher& fetcher_;
   ArchiveWriter& writer_;
   const Options options_;
+  std::atomic<uint64_t> last_file_{options_.last_file};
   KeyCover cover_;
   std::map<std::string, int> obstacles_;  ///< How many rounds have failed at each first key.
 };

@@ -53,6 +53,7 @@ uint64_t Restorer::floor_time_ms() const { return std::max(now_ms(), began_ms_);
 
 Status Restorer::run() {
   MR_RETURN_IF_ERROR(check());
+  if (options_.share.number > 1) return options_.is_dry ? Status::ok() : load_share();
   const Result<registry::RegistryView> saved_registry = options_.source->read_registry();
   if (!saved_registry) return saved_registry.status();
   const registry::RegistryView& former = *saved_registry;
@@ -359,6 +360,8 @@ Status Restorer::check() {
   began_ms_ = clock.now_ms();
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
+  } else if (options_.share.count > 1) {
+    MR_RETURN_IF_ERROR(summarize(files_of_share()));
   } else if (!options_.is_checked || archive_.files.empty()) {
     const auto read = check_source(env_, *options_.source, options_.progress, key_counter());
     if (!read) return read.status();

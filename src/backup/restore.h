@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,7 +60,13 @@ class Restorer {
     /// check that it is empty.
     bool is_target_new = false;
     bool is_checked = false;  ///< The caller has run check_source().
-    bool is_dry = false;      ///< Makes all checks, and changes nothing.
+    /// For a full restore by several processes, which each load the files of one share. The first
+    /// one does all other steps, and also loads the shares that are not done when it gets there.
+    struct Share {
+      uint64_t number = 1;  ///< From 1 to `count`.
+      uint64_t count = 1;
+    } share;
+    bool is_dry = false;  ///< Makes all checks, and changes nothing.
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;
@@ -136,6 +143,15 @@ class Restorer {
   Status divide_ranges(const registry::RegistryView& former);
   /// Lets merges remove the boundaries that were automatic in the saved cluster.
   void release_boundaries(const registry::RegistryView& former);
+  Status split_at(std::span<const std::string> keys, uint64_t sticky_seconds);
+  // -- restore_shares.cc
+  /// The first file of a share, as an index into the manifest.
+  uint64_t first_file_of(uint64_t share) const;
+  std::vector<ArchiveFile> files_of_share() const;
+  /// For all shares but the first.
+  Status load_share();
+  /// Waits until the record has come to this file. Null if the restore has finished.
+  Result<const registry::RestoreRecord*> await_file(uint64_t file, const std::string& why);
   // -- restore_target.cc
   /// Refuses to begin without the permissions that the state of the cluster calls for.
   Status check_target();
@@ -166,7 +182,7 @@ class Restorer {
   /// Sends a piece without rows to each group of this restore.
   Status raise_floors(const registry::RegistryView& former, kv::Revision floor, bool closes);
   Status load_files();
-  Status load(std::vector<LoadPipeline::File> files);
+  Status load(std::vector<LoadPipeline::File> files, bool records_progress = true);
   RowSource rows_of(const ArchiveFile& file);
   // -- restore_stores.cc
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.

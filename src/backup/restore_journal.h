@@ -38,6 +38,8 @@ class RestoreJournal {
   /// run, which is at least `floor_min`.
   Result<kv::Revision> start(const registry::RestoreSource& source, registry::RestoreScope scope,
                              uint64_t files, kv::Revision floor_min, uint64_t edition = 0);
+  /// Instead of start(): lets advance() act for the run of another process.
+  void join(uint64_t run) { run_ = run; }
   /// Continues this run under a higher number, and returns that as the new floor.
   Result<kv::Revision> renumber(const registry::RestoreSource& source, kv::Revision floor_min);
   /// Does nothing without start(), because the restore of a single store has no record.

@@ -34,6 +34,7 @@ void cut_span(const registry::RestoreSpan& keys, const std::vector<RangeAnswer>&
 }  // namespace
 
 void Restorer::connect_to_nodes() {
+  loader_.reset();
   nodes_.emplace(clients_, client_);
   loader_.emplace(clients_, *nodes_);
   parallel_ = options_.parallel != 0
@@ -124,7 +125,7 @@ Status Restorer::load_files() {
   return journal_.advance({file_numbers_.size(), 0});
 }
 
-Status Restorer::load(std::vector<LoadPipeline::File> files) {
+Status Restorer::load(std::vector<LoadPipeline::File> files, bool records_progress) {
   LoadPipeline::Options options{
       .floor = floor_,
       .parallel = parallel_,
@@ -132,6 +133,16 @@ Status Restorer::load(std::vector<LoadPipeline::File> files) {
       .resumed_at = resumed_at_,
       .record = [this](registry::RestorePosition position) { return journal_.advance(position); },
       .progress = options_.progress};
+  // The position 0 changes nothing, but is refused if the run is over.
+  if (!records_progress) options.record = [this](auto) { return journal_.advance({}); };
+  if (options_.share.count > 1) {
+    options.files_done = [this] {
+      NodeClients::Route any_node(*nodes_, NodeId());
+      RestoreJournal others(any_node);
+      const registry::RestoreRecord* const record = others.read() ? others.unfinished() : nullptr;
+      return record != nullptr && record->run == floor_.value ? record->position.file : 0;
+    };
+  }
   return LoadPipeline(env_, *nodes_, *loader_, std::move(files), std::move(options)).run();
 }
 

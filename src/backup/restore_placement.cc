@@ -1,14 +1,18 @@
 // The part of a restore that prepares the keyspace: rules, boundaries and balance.
 
 #include <algorithm>
+#include <bit>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <map>
+#include <ranges>
 
 #include "backup/answers.h"
 #include "backup/balance_wait.h"
 #include "backup/restore.h"
+#include "backup/workers.h"
 #include "base/base64.h"
+#include "base/limits.h"
 #include "base/typed_text.h"
 #include "client/api/groups.h"
 #include "client/api/placement.h"
@@ -79,32 +83,59 @@ Status Restorer::await_balance() {
   }
 }
 
-/// Beforehand, so that each range gets its part at once.
+/// Beforehand, so that each range gets its part at once. A range makes one split at a time, so the
+/// ranges are halved again and again, and many of them split together.
 Status Restorer::divide_ranges(const registry::RegistryView& former) {
   const uint64_t now = now_ms();
-  std::map<uint64_t, std::vector<std::string>> borders_by_sticky_seconds;
+  std::vector<std::string> borders;
+  std::map<uint64_t, std::vector<std::string>> sticky;  // By their seconds.
+  // Splits by size may have exceeded the limit for manual ones. They make the rest again.
+  const double part_that_fits = static_cast<double>(limits::kBoundariesBytesMax) /
+                                static_cast<double>(former.ranges().boundary_bytes() + 1);
+  double room = 0;
   former.ranges().for_each([&](const registry::RangeEntry& range) {
     if (range.start.empty()) return;
+    room += std::min(part_that_fits, 1.0) * static_cast<double>(range.start.size());
+    if (room < static_cast<double>(range.start.size())) return;
+    room -= static_cast<double>(range.start.size());
+    borders.push_back(range.start);
     const registry::GroupRecord* group = former.group(range.group);
     const uint64_t until = group != nullptr && group->range ? group->range->sticky_until_ms : 0;
-    const uint64_t seconds = until > now ? (until - now) / 1000 + 1 : 0;
-    borders_by_sticky_seconds[std::min<uint64_t>(seconds, UINT32_MAX)].push_back(range.start);
+    if (until <= now) return;
+    sticky[std::min<uint64_t>((until - now) / 1000 + 1, UINT32_MAX)].push_back(range.start);
   });
   size_t done = 0;
-  for (const auto& [seconds, borders] : borders_by_sticky_seconds) {
-    for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
-      json::array keys;
-      const size_t end = std::min(borders.size(), first + kBordersAtOnce);
-      for (size_t i = first; i < end; ++i) keys.emplace_back(encode_base64(borders[i]));
-      done += keys.size();
-      options_.progress("splitting the keyspace: " + std::to_string(done) + " of " +
-                        std::to_string(former.ranges().size() - 1) + " boundaries");
-      json::object body{{"keys_base64", std::move(keys)}};
-      if (seconds > 0) body["sticky_seconds"] = seconds;
-      MR_RETURN_IF_ERROR(apply(client_api::split_ranges(body).request));
-    }
+  for (size_t step = std::bit_floor(borders.size()); step > 0; step /= 2) {
+    std::vector<std::string> level;
+    for (size_t i = step; i <= borders.size(); i += 2 * step) level.push_back(borders[i - 1]);
+    options_.progress("splitting the keyspace: " + std::to_string(done += level.size()) + " of " +
+                      std::to_string(borders.size()) + " boundaries");
+    MR_RETURN_IF_ERROR(split_at(level, 0));
   }
+  for (const auto& [seconds, keys] : sticky) MR_RETURN_IF_ERROR(split_at(keys, seconds));
   return Status::ok();
+}
+
+Status Restorer::split_at(std::span<const std::string> keys, uint64_t sticky_seconds) {
+  const size_t at_once = std::min(kBordersAtOnce, (keys.size() + parallel_ - 1) / parallel_);
+  const auto chunks = keys | std::views::chunk(at_once);
+  return run_parallel(env_, parallel_, chunks.size(), [&](size_t index) -> Status {
+    NodeClients::Route any_node(*nodes_, NodeId());
+    client_api::RetryingClient client(any_node, env_, clients_.patience(kPatienceNs));
+    // As in apply(), a run that has been replaced must change nothing.
+    RestoreJournal journal(client);
+    journal.join(floor_.value);
+    MR_RETURN_IF_ERROR(journal.advance({}));
+    json::array encoded;
+    for (const std::string& key : chunks[static_cast<ptrdiff_t>(index)]) {
+      encoded.emplace_back(encode_base64(key));
+    }
+    json::object body{{"keys_base64", std::move(encoded)}};
+    if (sticky_seconds > 0) body["sticky_seconds"] = sticky_seconds;
+    const client_api::Failure response = client.call(client_api::split_ranges(body).request);
+    if (!response) return response.status();
+    return response->status / 100 == 2 ? Status::ok() : client_api::status_of(response);
+  });
 }
 
 /// Until the keys are loaded, these boundaries count as an operator's, and so they stay.

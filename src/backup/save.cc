@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "backup/answers.h"
+#include "backup/piece_saver.h"
 #include "backup/range_saver.h"
 #include "backup/workers.h"
 #include "base/feature.h"
@@ -48,18 +49,23 @@ Saver::Saver(Clients& clients, storage::Storage& storage, Options options)
       own_client_(clients.make()),
       client_(*own_client_),
       options_(std::move(options)),
+      storage_(storage),
       writer_(storage, std::to_string(env_.random_u64())),
       progress_(options_.progress ? options_.progress : [](const std::string&) {}) {}
 
-Result<Archive> Saver::run() {
-  MR_RETURN_IF_ERROR(writer_.begin());
-  archive_.is_packed = options_.is_packed;
-  StateReader registry_reader;
+void Saver::connect() {
   nodes_.emplace(clients_, client_);
   fetcher_.emplace(clients_, *nodes_, writer_, options_.temporary_directory);
   parallel_ = options_.parallel != 0
                   ? options_.parallel
                   : std::min(kDownloadsPerNode * nodes_->live_nodes(), kDefaultDownloadsMax);
+}
+
+Result<Archive> Saver::run() {
+  MR_RETURN_IF_ERROR(writer_.begin());
+  archive_.is_packed = options_.is_packed;
+  StateReader registry_reader;
+  connect();
   const std::string registry_name(kRegistryFile);
   const auto saved = fetcher_->fetch({registry::kRegistryGroup, registry_name}, registry_reader);
   if (!saved) return saved.status();
@@ -73,7 +79,61 @@ Result<Archive> Saver::run() {
     archive_.epoch = registry.epoch().text();
   }
   MR_RETURN_IF_ERROR(save_groups(registry));
-  if (options_.saves_ranges && registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_keyspace());
+  range_count_ = registry.ranges().size();
+  if (options_.saves_ranges && range_count_ > 0) MR_RETURN_IF_ERROR(save_keyspace());
+  return finish(registry);
+}
+
+Status Saver::check_cluster(const PiecePlan& plan) {
+  const Result<ClusterId> cluster = ask_cluster(client_);
+  if (!cluster) return cluster.status();
+  if (*cluster != plan.archive.cluster) {
+    return {StatusCode::kInvalidArgument,
+            storage_.describe("") + " has an unfinished backup of another cluster, " +
+                to_string(plan.archive.cluster) + ": check the endpoints and the location"};
+  }
+  if (options_.is_packed == plan.archive.is_packed) return Status::ok();
+  return {StatusCode::kInvalidArgument,
+          "give --uncompressed and --key-file as the command did that has begun this backup"};
+}
+
+Result<Archive> Saver::resume(PiecePlan plan) {
+  plan_ = std::move(plan);
+  MR_RETURN_IF_ERROR(check_cluster(*plan_));
+  MR_RETURN_IF_ERROR(writer_.continue_after(plan_->token));
+  connect();
+  archive_ = plan_->archive;
+  StateReader registry_reader;
+  if (Status read = read_file(storage_, archive_.files.front(), registry_reader); !read) {
+    if (read.code() != StatusCode::kUnavailable) plan_.reset();
+    return read;
+  }
+  MR_RETURN_IF_ERROR(PieceFiles(storage_).release_all());
+  Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
+  if (!ranges) return ranges.status();
+  MR_RETURN_IF_ERROR(save_pieces(std::move(*ranges)));
+  return finish(registry_reader.registry());
+}
+
+Result<uint64_t> Saver::join(PiecePlan plan) {
+  MR_RETURN_IF_ERROR(check_cluster(plan));
+  writer_.join(plan.token);
+  connect();
+  Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
+  if (!ranges) return ranges.status();
+  RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
+                   {plan.snapshot, parallel_, false, progress_, own_file_numbers()});
+  return PieceSaver(clients_, storage_, plan, std::move(*ranges), saver, parallel_, progress_)
+      .help();
+}
+
+/// Each process names its files from a random number on.
+uint64_t Saver::own_file_numbers() const {
+  constexpr uint64_t kFilesPerProcess = 1'000'000;
+  return (1 + env_.random_u64() % (UINT64_MAX / kFilesPerProcess - 2)) * kFilesPerProcess;
+}
+
+Result<Archive> Saver::finish(const registry::RegistryView& registry) {
   // A range that the saved registry does not know may be the empty one that has replaced a lost
   // one.
   const auto is_new = [&](const ArchiveFile& file) { return !registry.group(file.group); };
@@ -86,6 +146,7 @@ Result<Archive> Saver::run() {
       return fence.is_loss() && !registry.fences().find(fence.id);
     };
     if (*is_read && std::ranges::any_of(now.registry().fences().fences, is_new_loss)) {
+      plan_.reset();
       return Status(
           StatusCode::kUnavailable,
           "keys have lost their last copy while the backup was being saved: save it again");
@@ -95,6 +156,11 @@ Result<Archive> Saver::run() {
   if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
   MR_RETURN_IF_ERROR(writer_.finish(archive_));
+  plan_.reset();
+  if (was_divided_) {
+    writer_.remove_unlisted(archive_);
+    if (options_.release_snapshot) options_.release_snapshot();
+  }
   progress_("");
   return archive_;
 }
@@ -163,12 +229,10 @@ Status Saver::save_keyspace() {
       if (client_api::has_code(*failure, "fenced")) return why;
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
     }
-    Status saved = save_ranges(snapshot.id);
-    if (options_.release_snapshot) options_.release_snapshot();
-    if (!fetcher_->take_expiry() || saved) {
-      archive_.snapshot_ms = unix_ms_of(snapshot.time);
-      return saved;
-    }
+    Status saved = save_at(snapshot);
+    if (!plan_ && options_.release_snapshot) options_.release_snapshot();
+    if (!fetcher_->take_expiry() || saved) return saved;
+    archive_.snapshot_ms = 0;
     if (options_.needs_first_snapshot) {
       return {StatusCode::kUnavailable, "the snapshot has expired before all ranges were saved"};
     }
@@ -177,6 +241,35 @@ Status Saver::save_keyspace() {
       {StatusCode::kUnavailable,
        "each snapshot has expired before all ranges were saved, probably because too many keys "
        "have changed meanwhile: raise -history_max_mb, or try again with fewer writes"});
+}
+
+Status Saver::save_at(const Snapshot& snapshot) {
+  archive_.snapshot_ms = unix_ms_of(snapshot.time);
+  if (!is_worth_dividing(range_count_)) return save_ranges(snapshot.id);
+  Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
+  if (!ranges) return ranges.status();
+  // The processes that have joined for an earlier snapshot must not add to the new plan.
+  if (was_divided_) MR_RETURN_IF_ERROR(writer_.begin_again(std::to_string(env_.random_u64())));
+  PiecePlan plan{writer_.token(), snapshot.id, archive_, piece_starts_for(*ranges)};
+  MR_RETURN_IF_ERROR(PieceFiles(storage_).write_plan(plan));
+  plan_ = std::move(plan);
+  if (options_.on_divided) options_.on_divided();
+  return save_pieces(std::move(*ranges));
+}
+
+Status Saver::save_pieces(std::vector<RangeAnswer> ranges) {
+  was_divided_ = true;
+  RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
+                   {plan_->snapshot, parallel_, accepts_missing(), progress_, own_file_numbers()});
+  Status saved =
+      PieceSaver(clients_, storage_, *plan_, std::move(ranges), saver, parallel_, progress_)
+          .save_all();
+  if (saved) saved = saver.run();
+  if (saved) add_ranges(saver.cover());
+  if (!saved && (fetcher_->has_snapshot_expired() || saved.code() == StatusCode::kConflict)) {
+    plan_.reset();
+  }
+  return saved;
 }
 
 Status Saver::save_one_by_one(const Status& why) {
@@ -200,20 +293,28 @@ Status Saver::save_ranges(const std::string& snapshot) {
   RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
                    {snapshot, parallel_, accepts_missing(), progress_});
   Status saved = saver.run();
+  if (saved) {
+    add_ranges(saver.cover());
+    return saved;
+  }
   for (const auto& [start, span] : saver.cover().spans()) {
-    if (!saved) {
-      // The files must go before another attempt. If they cannot, the next backup removes them.
-      if (span.file && !writer_.remove(span.file->name)) break;
-    } else if (!span.file) {
-      archive_.missing.push_back(span.range);
-    } else {
-      archive_.files.push_back(*span.file);
-      if (!span.undecided) continue;
-      archive_.undecided.push_back(span.range);
-      undecided_.push_back(*span.undecided);
-    }
+    // The files must go before another attempt. If they cannot, the next backup removes them.
+    if (span.file && !writer_.remove(span.file->name)) break;
   }
   return saved;
+}
+
+void Saver::add_ranges(const KeyCover& cover) {
+  for (const auto& [start, span] : cover.spans()) {
+    if (!span.file) {
+      archive_.missing.push_back(span.range);
+      continue;
+    }
+    archive_.files.push_back(*span.file);
+    if (!span.undecided) continue;
+    archive_.undecided.push_back(span.range);
+    undecided_.push_back(*span.undecided);
+  }
 }
 
 }  // namespace multiraft::backup

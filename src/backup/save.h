@@ -13,6 +13,7 @@
 #include "backup/archive_writer.h"
 #include "backup/clients.h"
 #include "backup/group_fetcher.h"
+#include "backup/piece_plan.h"
 #include "backup/progress.h"
 #include "backup/snapshot_holder.h"
 #include "backup/state_reader.h"
@@ -50,6 +51,9 @@ class Saver {
     /// explicit groups have been saved, and only if the cluster has ranges and they are saved.
     std::function<client_api::MaybeFailure(Snapshot&)> take_snapshot;
     std::function<void()> release_snapshot;  ///< After the last read at a snapshot. May be null.
+    /// Called once the ranges are divided into pieces. If the backup then fails, it does not
+    /// release the snapshot, so that resume() can continue. May be null.
+    std::function<void()> on_divided;
     /// Fails if the first snapshot cannot be taken or expires, and uses no other one.
     bool needs_first_snapshot = false;
     /// Called when all other files are durable. An error leaves no backup. May be null.
@@ -64,17 +68,34 @@ class Saver {
   /// Call it once. kAlreadyExists: the storage holds something. kConflict: another backup has been
   /// started there. After an error it holds no backup from this run.
   Result<Archive> run();
+  /// Instead of run(): finishes an interrupted backup. The caller keeps the plan's snapshot from
+  /// expiring.
+  Result<Archive> resume(PiecePlan plan);
+  /// Instead of run(): saves the pieces that are still free, for a backup that another process
+  /// finishes. Returns the number of ranges that it has saved.
+  Result<uint64_t> join(PiecePlan plan);
+  /// After an error: the argument for resume(), if the pieces and the snapshot are still there.
+  const std::optional<PiecePlan>& plan() const { return plan_; }
+  /// kInvalidArgument if the plan is for another cluster, or for other options.
+  Status check_cluster(const PiecePlan& plan);
   /// After a run for kReachable: the keys that were saved with their earlier values, because the
   /// transactions that hold their locks could not be decided.
   const std::vector<LockedKeys>& undecided() const { return undecided_; }
 
  private:
+  void connect();
+  Result<Archive> finish(const registry::RegistryView& registry);
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
   /// Continues without a snapshot if that is allowed; otherwise returns the error.
   Status save_one_by_one(const Status& why);
+  Status save_at(const Snapshot& snapshot);
+  /// Keeps the plan unless the snapshot has expired.
+  Status save_pieces(std::vector<RangeAnswer> ranges);
   /// `snapshot` is an id, or empty. After an error no file of a range is left.
   Status save_ranges(const std::string& snapshot);
+  void add_ranges(const KeyCover& cover);
+  uint64_t own_file_numbers() const;
   bool accepts_missing_groups() const { return options_.extent != Extent::kWhole; }
   bool accepts_missing() const { return options_.extent == Extent::kReachable; }
 
@@ -83,6 +104,7 @@ class Saver {
   const std::unique_ptr<client::Client> own_client_;
   client::Client& client_;
   const Options options_;
+  storage::Storage& storage_;
   ArchiveWriter writer_;
   const Progress progress_;
   // -- Set by run().
@@ -90,6 +112,9 @@ class Saver {
   std::optional<GroupFetcher> fetcher_;
   size_t parallel_ = 1;
   Archive archive_;
+  std::optional<PiecePlan> plan_;
+  size_t range_count_ = 0;  ///< In the saved registry.
+  bool was_divided_ = false;
   std::vector<LockedKeys> undecided_;
 };
 

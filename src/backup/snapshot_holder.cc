@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/answers.h"
 #include "base/base64.h"
 #include "base/lost_keys.h"
 #include "client/api/cluster.h"
@@ -31,7 +32,7 @@ client_api::MaybeFailure send_for_snapshot(client::Client& client, env::Environm
   if (auto alive = client.call(client_api::get_livez().request); !alive) return alive;
   // The client would retry the 503 for lost keys until its timeout. After any other error we let
   // it, because it then also tries the other endpoints.
-  call.request.retry = false;
+  call = std::move(call).for_ranges(options.ranges).once();
   return client_api::retry(env, {.duration_ns = options.patience_ns, .may_pass = may_get_snapshot},
                            [&] {
                              auto reply = send(client, call);
@@ -46,7 +47,7 @@ client_api::MaybeFailure send_for_snapshot(client::Client& client, env::Environm
 client_api::MaybeFailure take_snapshot(client::Client& client, env::Environment& env,
                                        const KeySpan& span, const SnapshotOptions& options,
                                        Snapshot& taken) {
-  json::object body{{"ttl", options.ttl_seconds}};
+  json::object body{{"ttl", options.ttl_seconds + options.extra_seconds()}};
   if (!span.start.empty()) body["start_base64"] = encode_base64(span.start);
   if (!span.end.empty()) body["end_base64"] = encode_base64(span.end);
   auto call = client_api::create_snapshot(body);
@@ -64,8 +65,9 @@ client_api::MaybeFailure take_snapshot(client::Client& client, env::Environment&
 
 client_api::MaybeFailure renew_snapshot(client::Client& client, env::Environment& env,
                                         const std::string& id, const SnapshotOptions& options) {
-  return send_for_snapshot(client, env, options,
-                           client_api::renew_snapshot(id, options.ttl_seconds));
+  return send_for_snapshot(
+      client, env, options,
+      client_api::renew_snapshot(id, options.ttl_seconds + options.extra_seconds()));
 }
 
 client_api::MaybeFailure release_snapshot(client::Client& client, env::Environment& env,
@@ -90,12 +92,33 @@ client_api::MaybeFailure SnapshotHolder::take(const KeySpan& span, Snapshot& tak
   thread_->run_and_wait([&] {
     if (is_closed_) return;
     release_held();
+    if (options_.is_backup) options_.ranges = count_ranges(*client_);
     failure = take_snapshot(*client_, env_, span, options_, taken);
-    if (failure) return;
-    held_ = taken.id;
-    renew_after(options_.renewal_ns);
+    if (!failure) hold(taken.id);
   });
   return failure;
+}
+
+client_api::MaybeFailure SnapshotHolder::adopt(const std::string& id) {
+  client_api::MaybeFailure failure = Status(StatusCode::kCancelled, "the program is ending");
+  thread_->run_and_wait([&] {
+    if (is_closed_) return;
+    if (id != held_) release_held();
+    options_.ranges = count_ranges(*client_);
+    failure = renew_snapshot(*client_, env_, id, options_);
+    if (!failure && held_.empty()) hold(id);
+  });
+  return failure;
+}
+
+void SnapshotHolder::hold(const std::string& id) {
+  held_ = id;
+  renew_after(options_.renewal_ns +
+              static_cast<int64_t>(options_.extra_seconds()) * env::kSecond / 3);
+}
+
+void SnapshotHolder::keep_at_close() {
+  thread_->run_and_wait([this] { is_kept_ = true; });
 }
 
 void SnapshotHolder::release() {
@@ -105,6 +128,7 @@ void SnapshotHolder::release() {
 void SnapshotHolder::close() {
   thread_->run_and_wait([this] {
     is_closed_ = true;
+    if (is_kept_) held_.clear();
     release_held();
   });
 }
@@ -117,11 +141,12 @@ void SnapshotHolder::renew_after(int64_t pause_ns) {
     once.patience_ns = std::min(once.patience_ns, kRetryNs);  // A release may be waiting.
     const client_api::MaybeFailure failure = renew_snapshot(*client_, env_, held_, once);
     if (failure && client_api::is_history_gone(*failure)) return;
-    renew_after(failure ? std::min(options_.renewal_ns, kRetryNs) : options_.renewal_ns);
+    failure ? renew_after(std::min(options_.renewal_ns, kRetryNs)) : hold(held_);
   });
 }
 
 void SnapshotHolder::release_held() {
+  is_kept_ = false;
   if (renewal_ != 0) thread_->cancel(std::exchange(renewal_, 0));
   if (!held_.empty()) (void)release_snapshot(*client_, env_, std::exchange(held_, {}), options_);
 }

@@ -25,6 +25,10 @@ struct SnapshotOptions {
   /// How long an attempt to take or release a snapshot is retried.
   int64_t patience_ns = 15 * env::kSecond;
   bool is_backup = false;  ///< It claims the share that the cluster keeps for backups.
+  /// Each request writes to all of them. So they get more time, and renewals become rarer.
+  uint64_t ranges = 0;
+
+  uint64_t extra_seconds() const { return ranges / 1'000 * 20; }
 };
 
 /// Takes a snapshot that nobody renews.
@@ -51,6 +55,10 @@ class SnapshotHolder {
 
   /// Releases the snapshot before it.
   client_api::MaybeFailure take(const KeySpan& span, Snapshot& taken);
+  /// Like take(), for a snapshot that an interrupted program has left.
+  client_api::MaybeFailure adopt(const std::string& id);
+  /// From now on close() leaves this snapshot to expire, so that another program can adopt it.
+  void keep_at_close();
   /// If the cluster cannot be reached, the snapshot is left to expire.
   void release();
   /// Like release(), for a program that is ending: take() fails from now on.
@@ -59,11 +67,13 @@ class SnapshotHolder {
  private:
   void renew_after(int64_t pause_ns);
   void release_held();
+  void hold(const std::string& id);
 
   const std::unique_ptr<client::Client> client_;
   env::Environment& env_;
-  const SnapshotOptions options_;
   // -- Used on the thread.
+  SnapshotOptions options_;
+  bool is_kept_ = false;
   std::string held_;  ///< The id; empty if there is none.
   env::TimerId renewal_ = 0;
   bool is_closed_ = false;

@@ -118,6 +118,46 @@ void show(Session& session, const backup::Archive& archive) {
   show(session, archive, std::move(files));
 }
 
+/// Waits for the plan, because the other command first saves the explicit groups.
+Exit join_save(Session& session, storage::Storage& files, backup::Saver& saver,
+               const backup::Clients& clients) {
+  for (;; (void)clients.pause(500 * env::kMillisecond)) {
+    Result<backup::PiecePlan> plan = backup::PieceFiles(files).read_plan();
+    if (!plan && plan.status().code() != StatusCode::kNotFound)
+      return explain(session, plan.status());
+    const Result<uint64_t> ranges = plan ? saver.join(std::move(*plan)) : plan.status();
+    session.show_progress("");
+    if (ranges) {
+      session.complain("saved " + std::to_string(*ranges) +
+                       " ranges. The backup is complete when the command that has begun it ends");
+      return Exit::kOk;
+    }
+    if (backup::read_archive(files)) {
+      session.complain("the backup is complete");
+      return Exit::kOk;
+    }
+    if (plan)
+      return explain_remote(session, ranges.status(), client_api::download_group("0").request);
+    session.show_progress("waiting for a backup save without --join in " + files.describe(""));
+  }
+}
+
+/// Begins again if there is nothing to continue.
+Result<backup::Archive> continue_save(Session& session, storage::Storage& files,
+                                      backup::Saver& saver, backup::SnapshotHolder& snapshots) {
+  Result<backup::PiecePlan> plan = backup::PieceFiles(files).read_plan();
+  if (plan.status().code() == StatusCode::kNotFound) return saver.run();
+  if (!plan) return plan.status();
+  MR_RETURN_IF_ERROR(saver.check_cluster(*plan));
+  if (const client_api::MaybeFailure failure = snapshots.adopt(plan->snapshot)) {
+    if (!client_api::is_history_gone(*failure)) return client_api::status_of(*failure);
+    session.complain("the snapshot of the interrupted backup has expired, so it begins again");
+    return saver.run();
+  }
+  snapshots.keep_at_close();
+  return saver.resume(std::move(*plan));
+}
+
 Exit run_save(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
@@ -125,6 +165,12 @@ Exit run_save(Session& session, const Arguments& arguments) {
   if (!max_age) return session.refuse_usage(max_age.status().message());
   auto files = open_location(session.environment(), arguments);
   if (!files) return session.refuse_usage(files.status().message());
+  if (arguments.has("join") &&
+      (arguments.has("continue") || arguments.has("partial") || arguments.has("max-age"))) {
+    return session.refuse_usage(
+        "--continue, --partial and --max-age belong to the command that finishes the backup, so "
+        "leave them out with --join");
+  }
   CommandSnapshots snapshots(session, /*is_backup=*/true);
   backup::Saver::Options options;
   if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
@@ -135,10 +181,22 @@ Exit run_save(Session& session, const Arguments& arguments) {
     return snapshots.holder().take({}, taken);
   };
   options.release_snapshot = [&] { snapshots.holder().release(); };
+  options.on_divided = [&] { snapshots.holder().keep_at_close(); };
   options.progress = progress_of(session);
   backup::Clients clients = clients_of(session);
   backup::Saver saver(clients, **files, std::move(options));
-  const auto saved = saver.run();
+  if (arguments.has("join")) return join_save(session, **files, saver, clients);
+  const auto saved = arguments.has("continue")
+                         ? continue_save(session, **files, saver, snapshots.holder())
+                         : saver.run();
+  if (!saved && saver.plan()) {
+    session.show_progress("");
+    session.complain(
+        "the saved ranges are kept. To finish this backup, run the command again with --continue "
+        "within five minutes");
+  } else if (!saved) {
+    snapshots.holder().release();
+  }
   if (!saved)
     return explain_remote(session, saved.status(), client_api::download_group("0").request);
   if (!saved->is_partial()) report_saved(session, **files, *saved, *max_age);
@@ -227,6 +285,24 @@ std::string read_part(const Arguments& arguments, backup::Restorer::Options& opt
   return {};
 }
 
+/// Returns what is wrong, or an empty string.
+std::string read_share(const Arguments& arguments, backup::Restorer::Options& options) {
+  constexpr uint64_t kSharesMax = 1'024;
+  if (!arguments.has("share")) return {};
+  const std::string text = arguments.text("share");
+  const size_t slash = std::min(text.find('/'), text.size());
+  const uint64_t number = parse_number(text.substr(0, slash)).value_or(0);
+  const uint64_t count = parse_number(text.substr(std::min(slash + 1, text.size()))).value_or(0);
+  if (number == 0 || number > count || count > kSharesMax) {
+    return "--share takes the number of this share and of all shares, as in --share 2/8";
+  }
+  if (options.only_keys || !options.only_groups.empty()) {
+    return "only a full restore has shares: leave out --share, or --only, --start and --end";
+  }
+  options.share = {number, count};
+  return {};
+}
+
 backup::Restorer::Options restorer_options(Session& session, const Arguments& arguments) {
   backup::Restorer::Options options;
   options.repeats = arguments.has("again");
@@ -260,6 +336,10 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
+  if (const std::string wrong = read_share(arguments, options); !wrong.empty()) {
+    return session.refuse_usage(wrong);
+  }
+  const bool is_later_share = options.share.number > 1;
   const bool is_part = options.only_keys || !options.only_groups.empty();
   const PointRequest request{.has_keys = !is_part || options.only_keys ||
                                          std::ranges::any_of(options.only_groups, is_range_group),
@@ -296,6 +376,8 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (arguments.has("dry-run")) {
     if (!is_part) show(session, archive);
     session.complain("nothing was changed. The files are intact, and the checks have passed");
+  } else if (is_later_share) {
+    session.complain("this share is loaded. The restore is complete when share 1 ends");
   } else if (!is_part && has_started) {
     if (*is_continuous) report_restored(session, (*location)->describe(""));
     session.complain(
@@ -361,6 +443,8 @@ std::vector<Command> backup_commands() {
        {kLocation},
        location_options(
            {{"partial", "", "skip unavailable data, and exit with status 8 if any was skipped"},
+            {"continue", "", "finish an interrupted backup at its snapshot, if that still exists"},
+            {"join", "", "save ranges for the backup that another process is saving there"},
             {"uncompressed", "", "do not compress, so that 0.3.0 and earlier can restore it"},
             kMaxAgeOption,
             kParallelOption}),
@@ -404,6 +488,7 @@ std::vector<Command> backup_commands() {
             {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
             {"end", "KEY", "only the keys of the sharded keyspace before this key"},
             {"partial", "", "accept a partial backup; the missing parts stay empty"},
+            {"share", "K/N", "load share K of N; share 1 begins and finishes the restore"},
             kParallelOption,
             {"prefix", "PREFIX", "run backup rollback instead, for a prefix that has no keys"},
             {"replace", "", "run backup rollback instead, even if keys exist"},

@@ -64,6 +64,10 @@ Exit show_feed(Session& session, const TypedAnswer<responses::Feed>& answer) {
                     with_keys_text(answer.document));
   const responses::Feed& feed = *answer;
   if (feed.parts) show_parts(session, answer.document);
+  if (feed.checkpoint_age_seconds) {
+    session.write("Its consumer got the last checkpoint " +
+                  std::to_string(*feed.checkpoint_age_seconds) + " s ago.\n");
+  }
   if (feed.slowest_part && feed.lag_seconds > 0) {
     session.write("The lag is that of part " + std::to_string(*feed.slowest_part) + ".\n");
   }

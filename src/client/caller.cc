@@ -93,8 +93,9 @@ void Caller::cancel_timer() {
 }
 
 void Caller::call(Request request, BodySink sink, Done done) {
+  const int64_t extra_ns = request.extra_timeout_ms * env::kMillisecond;
   MR_ASSERT(!done_);
-  deadline_ = context_.env.clock().now() + context_.times.call_ns;
+  deadline_ = context_.env.clock().now() + context_.times.call_ns + extra_ns;
   choose_random_endpoint();
   const Access& access = context_.access;
   const bool needs_release = (access.checks_release || has_met_old_release_) &&

@@ -59,11 +59,20 @@ Agent::Agent(MakeClients make_clients, storage::Storage& storage, FollowOptions 
       reporter_(*clients_, options_),
       client_(clients_->make()),
       pacing_(options_.base_every_ns),
-      finisher_(clients_->environment().start_blocking_executor("backup-finish")) {
+      finisher_(clients_->environment().start_blocking_executor("backup-finish")),
+      helping_(clients_->environment(), "backup-help", [this] {
+        constexpr int64_t kHelpPollNs = 2 * env::kSecond;
+        if (reporter_.is_standing_by() && clients_->check_running()) helper_.help();
+        return clients_->environment().clock().now() + kHelpPollNs;
+      }) {
   MR_ASSERT(options_.groups_every_ns > 0);
 }
 
-Agent::~Agent() { finisher_->stop(); }
+Agent::~Agent() {
+  clients_->stop();
+  helping_.stop();
+  finisher_->stop();
+}
 
 client_api::Failure Agent::run() {
   env::Environment& env = clients_->environment();
@@ -73,6 +82,7 @@ client_api::Failure Agent::run() {
     return Status(StatusCode::kIoError,
                   file.status().message() + ". Set TMPDIR to a directory that can be written");
   }
+  helping_.wake();
   for (;;) {
     client_api::Failure end = take_turn();
     reporter_.note_result(Duty::kStream, client_api::status_of(end));

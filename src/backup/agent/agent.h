@@ -12,6 +12,8 @@
 #include "backup/agent/follow_options.h"
 #include "backup/agent/layout.h"
 #include "backup/agent/reporter.h"
+#include "backup/agent/routine.h"
+#include "backup/agent/shared_bases.h"
 #include "backup/clients.h"
 #include "backup/snapshot_holder.h"
 #include "backup/storage/storage.h"
@@ -89,6 +91,8 @@ class Agent {
   bool has_finished_ MR_GUARDED_BY(mutex_) = false;
   std::shared_ptr<Turn> turn_ MR_GUARDED_BY(mutex_);
   const std::unique_ptr<env::Executor> finisher_;
+  BaseHelper helper_{*clients_, storage_, options_};
+  Routine helping_;
 };
 
 }  // namespace multiraft::agent

@@ -41,6 +41,30 @@ Archiver::~Archiver() {
   checks_.stop();
 }
 
+bool Archiver::adopt(UnfinishedBase base) {
+  const Record record = place_.reporter.record();
+  if (record.wants_base() || record.is_damaged() || base.plan.archive.epoch != place_.epoch ||
+      snapshots_.adopt(base.plan.snapshot)) {
+    return false;
+  }
+  snapshots_.keep_at_close();
+  place_.begin_saving(base_directory(base.id));
+  place_.options.log("continuing the base " + place_.storage.describe(base_directory(base.id)));
+  unfinished_ = std::move(base);
+  return true;
+}
+
+/// A request needs a later snapshot, and so does a chain that has been lost since.
+void Archiver::review_unfinished(const Record& record) {
+  if (!unfinished_) return;
+  {
+    const MutexLock lock(mutex_);
+    if (!planner_.has_lost_chain_since_base() && !planner_.has_new_request(record)) return;
+  }
+  snapshots_.release();
+  place_.end_saving(base_directory(std::exchange(unfinished_, std::nullopt)->id));
+}
+
 void Archiver::start(const Catalog& catalog) {
   apply_retention(catalog, {});
   const MutexLock lock(mutex_);
@@ -98,6 +122,7 @@ void Archiver::serve_snapshot(BeginBase begin) {
   request->failure = std::move(failure);
   request->segment = planner_.tip() ? planner_.tip()->segment : RunId();
   request->is_served = true;
+  planner_.note_snapshot();
   changed_.notify_all();
 }
 
@@ -115,10 +140,13 @@ env::MonotonicTime Archiver::save_base_if_due() {
   using Outcome = BasePacing::Outcome;
   const env::MonotonicTime began = clock_.now();
   const Record record = place_.reporter.record();
+  review_unfinished(record);
   std::optional<Reason> reason;
   {
     const MutexLock lock(mutex_);
     reason = planner_.reason_for_base(record, began);
+    if (unfinished_ && planner_.chain() != ChainPlanner::Chain::kUnchecked)
+      reason = Reason::kRepair;
     if (!reason || !place_.pacing.allows(*reason, began) || !place_.clients.check_running()) {
       return began + kBasePollNs;
     }
@@ -126,15 +154,18 @@ env::MonotonicTime Archiver::save_base_if_due() {
   }
   SnapshotRequest request;
   const Status saved = save_base(request);
-  snapshots_.release();
-  place_.end_saving(base_directory(request.base));
+  if (!unfinished_) {
+    snapshots_.release();
+    place_.end_saving(base_directory(request.base));
+  }
   if (!place_.clients.check_running()) {
     const MutexLock lock(mutex_);
     planner_.end_base(/*is_saved=*/false, clock_.now());
     return began + kBasePollNs;
   }
 
-  const bool has_uploaded = request.is_served && !request.failure;
+  // The next attempt at an unfinished base repeats no upload, so it needs no long pause.
+  const bool has_uploaded = request.is_served && !request.failure && !unfinished_;
   const Outcome failure = has_uploaded ? Outcome::kFailed : Outcome::kFailedBeforeRanges;
   const int64_t pause_ns =
       place_.pacing.note(*reason, saved ? Outcome::kSaved : failure, began, clock_.now());
@@ -158,11 +189,17 @@ Status Archiver::save_base(SnapshotRequest& request) {
   const Result<uint64_t> now_ms = place_.confirm_turn();
   if (!now_ms) return now_ms.status();
   const Record record = place_.reporter.record();
-  const Result<RunId> id = place_.next_id(*now_ms);
+  // A request that has just arrived must not count as served by the older snapshot.
+  review_unfinished(record);
+  const Result<RunId> id = unfinished_ ? unfinished_->id : place_.next_id(*now_ms);
   if (!id) return id.status();
   request.base = *id;
   const std::string directory = base_directory(*id);
   place_.begin_saving(directory);
+  if (unfinished_) {
+    request.segment = unfinished_->segment;
+    request.is_served = true;
+  }
   {
     const MutexLock lock(mutex_);
     planner_.name_base(*id, record, clock_.now());
@@ -185,8 +222,12 @@ Status Archiver::save_base(SnapshotRequest& request) {
     return place_.confirm_turn().status();
   };
   const auto inner = storage::subdirectory(place_.storage, directory);
+  saving.on_divided = [this] { snapshots_.keep_at_close(); };
+  backup::Saver saver(place_.clients, *inner, std::move(saving));
   const Result<backup::Archive> saved =
-      backup::Saver(place_.clients, *inner, std::move(saving)).run();
+      unfinished_ ? saver.resume(std::move(unfinished_->plan)) : saver.run();
+  unfinished_.reset();
+  if (saver.plan()) unfinished_ = {*id, request.segment, *saver.plan()};
   if (!saved) return saved.status();
   std::string missing;
   for (const GroupId group : saved->missing) missing += " " + to_string(group);

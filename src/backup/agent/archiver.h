@@ -15,6 +15,7 @@
 #include "backup/agent/retention.h"
 #include "backup/agent/routine.h"
 #include "backup/agent/scrubber.h"
+#include "backup/agent/shared_bases.h"
 #include "backup/agent/workplace.h"
 #include "backup/snapshot_holder.h"
 #include "base/mutex.h"
@@ -34,6 +35,8 @@ class Archiver {
   /// Ends the turn.
   ~Archiver();
 
+  /// Call it before start(). Returns true if the base will be continued, which needs its snapshot.
+  bool adopt(UnfinishedBase base);
   /// Applies retention once, and starts the threads. They wait for note_point() or lose_chain().
   void start(const Catalog& catalog);
   /// The stream has made this point durable.
@@ -68,6 +71,8 @@ class Archiver {
   };
 
   env::MonotonicTime save_base_if_due();
+  /// Forgets the unfinished base if only a new one will do.
+  void review_unfinished(const Record& record);
   Status save_base(SnapshotRequest& request);
   client_api::MaybeFailure request_snapshot(SnapshotRequest& request);
 
@@ -85,6 +90,7 @@ class Archiver {
   Workplace& place_;
   env::Clock& clock_;
   backup::SnapshotHolder& snapshots_;
+  std::optional<UnfinishedBase> unfinished_;  ///< Used on the thread for bases.
   // -- Used on the thread for checks.
   Retention retention_;
   std::function<void()> before_removal_;  ///< Null once it has run in a round of retention.

@@ -94,7 +94,7 @@ struct RestorePlan {
   Point point{};
   RunId base{};
   uint64_t base_ms = 0;
-  std::string position{};        ///< Where the first of `changes` begins.
+  uint64_t from = 0;             ///< The ChangeFileHeader::from of the first of `changes`.
   std::vector<Point> changes{};  ///< In the order in which they apply.
   /// If this is set, the registry with the users comes from this set instead of the base.
   std::optional<RunId> groups{};

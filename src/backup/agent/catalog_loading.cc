@@ -54,12 +54,13 @@ bool is_suspect(const storage::Listing& listing, const Suspects& suspects,
 Status check_suspect(storage::Storage& storage, const Point& previous, const Point& point) {
   const Result<ChangeFileHeader> header = check_change_file(storage, point);
   if (!header) return header.status();
-  const auto link_to = [&](const auto& before) {
-    if (before) return check_link(storage, *header, position_checksum(before->position));
-    return before.status();
-  };
-  return previous.number == 0 ? link_to(read_and_decode(storage, previous.path(), decode_start))
-                              : link_to(check_change_file(storage, previous));
+  if (previous.number == 0) {
+    const auto start = read_and_decode(storage, previous.path(), decode_start);
+    return start ? check_link(storage, *header, position_checksum(start->position))
+                 : start.status();
+  }
+  const Result<ChangeFileHeader> before = check_change_file(storage, previous);
+  return before ? check_link(storage, *header, before->until()) : before.status();
 }
 
 Result<SavedArchive> load_archive(storage::Storage& storage, const Suspects& suspects,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/agent/catalog.h"
+#include "backup/agent/change_file.h"
 #include "backup/agent/times.h"
 #include "kv/snapshot_format.h"
 
@@ -278,7 +279,7 @@ std::optional<RestorePlan> Catalog::plan_keys(size_t bases, const Point& point) 
     }
     plan.base = *segment.start->base;
     plan.base_ms = at.segment.time_ms;
-    plan.position = segment.start->position;
+    plan.from = position_checksum(segment.start->position);
     break;
   }
   std::ranges::reverse(plan.changes);

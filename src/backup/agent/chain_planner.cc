@@ -42,6 +42,7 @@ void ChainPlanner::lose_chain(env::MonotonicTime now) {
   ++changes_;
   chain_ = Chain::kBroken;
   tip_.reset();
+  has_lost_chain_since_base_ = true;
   newest_ms_ = 0;
   check_at_ = now;
 }
@@ -71,6 +72,7 @@ void ChainPlanner::name_base(const RunId& id, const Record& record, env::Monoton
   MR_ASSERT(base_ == Base::kPreparing);
   base_ = Base::kSaving;
   saving_ = id;
+  requests_named_ = record.base_requests;
   requests_attempted_ = record.base_requests;
   if (!record.is_damaged()) return;
   if (record.base_requests > requests_served_) first_trusted_ = id;

@@ -74,6 +74,12 @@ class ChainPlanner {
   void begin_base(const Record& record, env::MonotonicTime now);
   /// The base serves the requests in `record`, which was read after begin_base().
   void name_base(const RunId& id, const Record& record, env::MonotonicTime now);
+  void note_snapshot() { has_lost_chain_since_base_ = false; }
+  // -- Either one makes the snapshot of an unfinished base useless.
+  bool has_lost_chain_since_base() const { return has_lost_chain_since_base_; }
+  bool has_new_request(const Record& record) const {
+    return record.wants_base() && record.base_requests > requests_named_;
+  }
   void end_base(bool is_saved, env::MonotonicTime now);
 
   // -- Checks.
@@ -116,7 +122,9 @@ class ChainPlanner {
   RunId newest_base_;
   bool is_base_lost_ = false;
   std::optional<env::MonotonicTime> base_due_at_;
+  bool has_lost_chain_since_base_ = false;
   uint64_t requests_attempted_ = 0;
+  uint64_t requests_named_ = 0;  ///< At the last name_base().
   uint64_t requests_served_ = 0;
   /// `verify` has reported damage before this base, and may have been unable to mark the file.
   RunId first_trusted_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/agent/position_patch.h"
 #include "base/span.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
@@ -12,6 +13,7 @@ namespace {
 
 constexpr std::string_view kChangeFileMagic = "MRMTCHNG";
 constexpr uint32_t kVersionWithSpans = 2;
+constexpr uint32_t kVersionWithPatch = 3;
 constexpr size_t kFrameBytesMax = limits::kValueBytesMax + kSmallFileBytesMax;
 
 template <class... T>
@@ -25,6 +27,10 @@ Status malformed_changes(std::string why) { return {StatusCode::kCorruption, std
 
 uint64_t position_checksum(std::string_view position) { return kv::crc64(position); }
 
+uint64_t ChangeFileHeader::until() const {
+  return patched ? patched->checksum : position_checksum(position);
+}
+
 /// A file without spans keeps the first version, so that older versions of multiraftctl can read
 /// it.
 Status write_change_file(storage::Storage& storage, const ChangeFileHeader& header,
@@ -34,7 +40,12 @@ Status write_change_file(storage::Storage& storage, const ChangeFileHeader& head
   if (!file) return file.status();
   storage::FileWriter& out = **file;
   const std::string head = frame_of(header.point, header.from, header.position);
-  bool has_spans = false;
+  bool has_spans = header.patched.has_value();  // That version always has their section.
+  if (const std::optional<PatchedPosition>& patched = header.patched) {
+    MR_RETURN_IF_ERROR(out.append(preamble(kChangeFileMagic, kVersionWithPatch) +
+                                  frame_of(header.point, header.from, patched->anchor_number,
+                                           patched->anchor_ms, patched->checksum, patched->patch)));
+  }
   const auto write_span = [&](const KeySpan& span) -> Status {
     if (!std::exchange(has_spans, true)) {
       MR_RETURN_IF_ERROR(out.append(preamble(kChangeFileMagic, kVersionWithSpans) + head));
@@ -73,12 +84,37 @@ Result<ChangeFileHeader> check_change_file(storage::Storage& storage, const Poin
       [](std::string_view, std::string_view) { return Status::ok(); });
 }
 
+Result<std::string> read_position(storage::Storage& storage, const Point& point) {
+  Result<ChangeFileHeader> header = check_change_file(storage, point);
+  if (!header) return header.status();
+  if (!header->patched) return std::move(header->position);
+  const PatchedPosition& patched = *header->patched;
+  const Point anchor{point.segment, patched.anchor_number, patched.anchor_ms};
+  std::string earlier;
+  if (anchor.number == 0) {
+    const Result<std::string> bytes =
+        storage::read_small(storage, anchor.path(), kSmallFileBytesMax);
+    Result<SegmentStart> start = bytes ? decode_start(*bytes) : bytes.status();
+    if (!start) return start.status();
+    earlier = std::move(start->position);
+  } else {
+    Result<ChangeFileHeader> whole = check_change_file(storage, anchor);
+    if (!whole) return whole.status();
+    earlier = std::move(whole->position);
+  }
+  std::optional<std::string> position = apply_position_patch(earlier, patched.patch);
+  if (position && position_checksum(*position) == patched.checksum) return std::move(*position);
+  return malformed_changes(storage.describe(point.path()) + ": its position does not follow from " +
+                           anchor.path());
+}
+
 Status ChangeFileParser::append(std::string_view bytes, SpanSink spans, ChangeSink keys) {
   buffer_ += bytes;
   std::string_view rest = buffer_;
   if (part_ == Part::kPreamble) {
     if (rest.size() < kPreambleBytes) return Status::ok();
-    has_spans_ = rest.starts_with(preamble(kChangeFileMagic, kVersionWithSpans));
+    is_patched_ = rest.starts_with(preamble(kChangeFileMagic, kVersionWithPatch));
+    has_spans_ = is_patched_ || rest.starts_with(preamble(kChangeFileMagic, kVersionWithSpans));
     if (!has_spans_) MR_RETURN_IF_ERROR(check_preamble(rest, kChangeFileMagic));
     part_ = Part::kHeader;
     rest.remove_prefix(kPreambleBytes);
@@ -104,9 +140,16 @@ Status ChangeFileParser::append(std::string_view bytes, SpanSink spans, ChangeSi
 
 Status ChangeFileParser::take_header(std::string_view frame) {
   part_ = has_spans_ ? Part::kSpans : Part::kKeys;
-  return decode_fields(frame, header_.point, header_.from, header_.position)
-             ? Status::ok()
-             : malformed_changes("its header is malformed");
+  bool is_valid = false;
+  if (is_patched_) {
+    PatchedPosition& patched = header_.patched.emplace();
+    is_valid = decode_fields(frame, header_.point, header_.from, patched.anchor_number,
+                             patched.anchor_ms, patched.checksum, patched.patch) &&
+               patched.anchor_number < header_.point.number;
+  } else {
+    is_valid = decode_fields(frame, header_.point, header_.from, header_.position);
+  }
+  return is_valid ? Status::ok() : malformed_changes("its header is malformed");
 }
 
 Status ChangeFileParser::take_span(std::string_view frame, SpanSink sink) {

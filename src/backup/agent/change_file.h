@@ -15,10 +15,24 @@
 
 namespace multiraft::agent {
 
+/// Stands for a long position. See position_patch.h.
+struct PatchedPosition {
+  /// An earlier file of the same segment, which has its whole position. 0 is the START.
+  uint64_t anchor_number = 0;
+  uint64_t anchor_ms = 0;
+  uint64_t checksum = 0;  ///< The position_checksum() of the result.
+  std::string patch{};
+  friend bool operator==(const PatchedPosition&, const PatchedPosition&) = default;
+};
+
 struct ChangeFileHeader {
   Point point{};
   uint64_t from = 0;       ///< The position_checksum() of the position before the changes.
-  std::string position{};  ///< The position after them.
+  std::string position{};  ///< The position after them, unless it is `patched`.
+  std::optional<PatchedPosition> patched{};
+
+  /// The position_checksum() of the position after the changes.
+  uint64_t until() const;
   friend bool operator==(const ChangeFileHeader&, const ChangeFileHeader&) = default;
 };
 
@@ -46,6 +60,9 @@ Result<ChangeFileHeader> read_change_file(storage::Storage& storage, const Point
 /// The same, for a caller that needs only the header.
 Result<ChangeFileHeader> check_change_file(storage::Storage& storage, const Point& point);
 
+/// Checks the file of `point`, and returns the position after its changes.
+Result<std::string> read_position(storage::Storage& storage, const Point& point);
+
 /// Takes a change file apart as it arrives, in parts of any size.
 class ChangeFileParser {
  public:
@@ -62,6 +79,7 @@ class ChangeFileParser {
   std::string buffer_;
   Part part_ = Part::kPreamble;
   bool has_spans_ = false;
+  bool is_patched_ = false;
   ChangeFileHeader header_;
   std::optional<KeySpan> last_span_;
   std::string last_key_;

@@ -43,13 +43,13 @@ Status sort_changes(env::Environment& env, storage::Storage& storage, const Rest
         read_change_file(storage, plan.changes[index], add_span, add);
     if (!header) return header.status();
     headers[index] = {header->point, header->from};
-    ends[index] = position_checksum(header->position);
+    ends[index] = header->until();
     meter.add_done();
     return Status::ok();
   };
   MR_RETURN_IF_ERROR(backup::run_parallel(env, kChangeFilesAtOnce, plan.changes.size(), read));
   for (size_t i = 0; i < headers.size(); ++i) {
-    const uint64_t position = i == 0 ? position_checksum(plan.position) : ends[i - 1];
+    const uint64_t position = i == 0 ? plan.from : ends[i - 1];
     MR_RETURN_IF_ERROR(check_link(storage, headers[i], position));
   }
   return Status::ok();

@@ -1,8 +1,11 @@
 #include <gtest/gtest.h>
 #include <boost/algorithm/hex.hpp>
 
+#include "backup/agent/position_patch.h"
 #include "backup/agent/test_location.h"
 #include "backup/agent/times.h"
+#include "base/base64.h"
+#include "base/prng.h"
 
 namespace multiraft::agent {
 namespace {
@@ -202,9 +205,68 @@ TEST(ChangeFile, WithSpans_HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
     storage.put(point.path(), bytes.substr(0, size));
     EXPECT_EQ(check_change_file(storage, point).status().code(), StatusCode::kCorruption) << size;
   }
-  bytes[8] = 3;
+  bytes[8] = 4;
   storage.put(point.path(), bytes);
   EXPECT_EQ(check_change_file(storage, point).status().code(), StatusCode::kUnsupported);
+}
+
+std::string packed_position(std::string_view entries) {
+  return "c~" + encode_base64(entries, Base64::kUrl) + "@span";
+}
+
+Status write_header(storage::Storage& storage, const ChangeFileHeader& header) {
+  return write_change_file(
+      storage, header, [](SpanSink) { return Status::ok(); },
+      [](ChangeSink) { return Status::ok(); });
+}
+
+TEST(ChangeFile, WithAPatch_HasItsGoldenBytes_AndNeedsItsAnchor) {
+  storage::MemoryStorage storage;
+  const Point anchor{{6, 2}, 2, 6};
+  const Point point{{6, 2}, 3, 7};
+  // A Zstandard frame with one raw block of three bytes.
+  const std::string patch =
+      encode_fields(std::string("c~"), std::string("@span"),
+                    boost::algorithm::unhex<std::string>("28b52ffd20031900006e6577"));
+  ASSERT_TRUE(write_header(storage, {point, 9, "", PatchedPosition{2, 6, 5, patch}}).is_ok());
+  EXPECT_EQ(boost::algorithm::hex_lower(storage.files().at(point.path())),
+            "4d524d5443484e4703000000"
+            "5f000000"
+            "060000000000000002000000"
+            "0300000000000000"
+            "0700000000000000"
+            "0900000000000000"
+            "0200000000000000"
+            "0600000000000000"
+            "0500000000000000"
+            "1f000000"
+            "02000000637e"
+            "05000000407370616e"
+            "0c00000028b52ffd20031900006e6577"
+            "00000000"
+            "00000000");
+  EXPECT_FALSE(read_position(storage, point).is_ok());
+  ASSERT_TRUE(write_header(storage, {anchor, 8, packed_position("old")}).is_ok());
+  EXPECT_EQ(read_position(storage, point).status().code(), StatusCode::kCorruption);
+  const std::string position = packed_position("new");
+  const PatchedPosition right{2, 6, position_checksum(position), patch};
+  ASSERT_TRUE(write_header(storage, {point, 9, "", right}).is_ok());
+  EXPECT_EQ(*read_position(storage, point), position);
+}
+
+TEST(PositionPatch, DoesNotGrowWithTheIdleRanges) {
+  const auto patch_bytes = [](size_t ranges) {
+    Prng random(7);
+    std::string entries;
+    for (size_t i = 0; i < ranges; ++i) entries += encode_fields(random.next(), random.next());
+    const std::string earlier = packed_position(entries);
+    for (int i = 0; i < 10; ++i) entries.insert(random.below(entries.size()), "changed");
+    const std::string patch = make_position_patch(earlier, packed_position(entries)).value();
+    EXPECT_EQ(apply_position_patch(earlier, patch), packed_position(entries));
+    return patch.size();
+  };
+  EXPECT_LT(patch_bytes(100'000), 2 * patch_bytes(1'000));
+  EXPECT_FALSE(make_position_patch("12", "13"));
 }
 
 TEST(ChangeFile, WithSpansThatAreEmptyOrOverlap_IsRefused) {

@@ -35,7 +35,7 @@ inline const std::string kInterimFile = "INTERIM";
 /// to read that file, so it does no harm once the file has been repaired.
 inline const std::string kSuspectSuffix = ".suspect";
 /// A position takes at most 4 MiB.
-inline constexpr size_t kSmallFileBytesMax = size_t{5} << 20;
+inline constexpr size_t kSmallFileBytesMax = size_t{33} << 20;
 
 /// Names a directory that only one process ever writes: a segment, a base or a set of groups.
 struct RunId {

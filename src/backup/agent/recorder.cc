@@ -7,6 +7,7 @@
 #include "backup/agent/last_point.h"
 #include "backup/agent/overflow_file.h"
 #include "backup/agent/times.h"
+#include "backup/answers.h"
 #include "backup/outage.h"
 #include "client/api/history.h"
 #include "client/api/streams.h"
@@ -78,13 +79,16 @@ Result<std::optional<ChainEnd>> Recorder::find_end(const Catalog& catalog) {
   if (!tip) return std::optional<ChainEnd>();
   place_.latest_ms = tip->time_ms;
   Status usable = catalog.check_chain(*tip);
+  // The chain of a first base is usable as soon as that base is finished.
+  std::optional<UnfinishedBase> base = find_unfinished_base(place_.storage, catalog, *tip);
+  if (base && archiver_.adopt(std::move(*base))) usable = Status::ok();
   std::string position = usable ? catalog.segments().at(tip->segment).start->position : "";
   if (usable && tip->number > 0) {
-    const auto header = check_change_file(place_.storage, *tip);
-    if (header.status().code() == StatusCode::kUnavailable) return header.status();
-    usable = header.status();
-    if (header) position = header->position;
-    if (!header) mark_suspect(place_.storage, tip->path());
+    Result<std::string> stored = read_position(place_.storage, *tip);
+    if (stored.status().code() == StatusCode::kUnavailable) return stored.status();
+    usable = stored.status();
+    if (stored) position = std::move(*stored);
+    if (!stored) mark_suspect(place_.storage, tip->path());
   }
   if (usable) {
     place_.options.log("continuing after " + time_text(tip->time_ms));
@@ -118,7 +122,8 @@ client_api::MaybeFailure Recorder::read_feed() {
                                         .takes_over = true,
                                         .reports_idle = true,
                                         .makes_compact = true,
-                                        .has_heartbeats = true},
+                                        .has_heartbeats = true,
+                                        .ranges = backup::count_ranges(*client_)},
                     consumer);
   }
   client_api::Failure end = reader_->run(chain_.end().position);
@@ -149,12 +154,14 @@ client_api::MaybeFailure Recorder::read_feed() {
   return std::nullopt;
 }
 
-/// The feed keeps only the changes after its restart, so it comes before the snapshot. The reader
-/// makes it compact.
+/// The feed keeps only the changes after its restart, so it comes before the snapshot.
 client_api::MaybeFailure Recorder::prepare_feed() {
   const std::string& name = place_.identity.name;
-  const auto feed = send(*client_, client_api::put_feed(name, boost::json::object()));
-  return feed ? send(*client_, client_api::restart_feed(name)).failure() : feed.failure();
+  const uint64_t ranges = backup::count_ranges(*client_);
+  const boost::json::object definition{{"compact", true}};
+  const auto feed = send(*client_, client_api::put_feed(name, definition).for_ranges(ranges));
+  if (!feed) return feed.failure();
+  return send(*client_, client_api::restart_feed(name).for_ranges(ranges)).failure();
 }
 
 client_api::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& snapshot) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backup/agent/change_file.h"
+#include "backup/agent/position_patch.h"
 #include "backup/agent/times.h"
 #include "base/limits.h"
 #include "kv/stored_value.h"
@@ -131,6 +132,23 @@ SegmentWriter::SegmentWriter(env::Environment& env, storage::Storage& storage,
 void SegmentWriter::move_to(const SegmentStart& start) {
   last_ = {start.id, 0, start.id.time_ms};
   position_ = start.position;
+  anchor_ = start.lineage ? std::optional(Anchor{last_, position_}) : std::nullopt;
+}
+
+/// Patches grow as more ranges change. A new anchor follows once they have taken as much space as
+/// it does, so anchors at most double the space that the changed ranges need.
+ChangeFileHeader SegmentWriter::header_of(const Point& point, const std::string& position) const {
+  const uint64_t from = position_checksum(position_);
+  std::optional<std::string> patch;
+  if (anchor_ && anchor_->patch_bytes < position.size()) {
+    patch = make_position_patch(anchor_->position, position);
+  }
+  if (!patch) return {point, from, position};
+  return {point,
+          from,
+          {},
+          PatchedPosition{anchor_->point.number, anchor_->point.time_ms,
+                          position_checksum(position), std::move(*patch)}};
 }
 
 Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
@@ -172,8 +190,13 @@ Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t tim
     }));
   };
   if (changes_) MR_RETURN_IF_ERROR(note_read(changes_->finish()));
-  MR_RETURN_IF_ERROR(write_change_file(storage_, {point, position_checksum(position_), position},
-                                       produce_spans, produce_keys));
+  const ChangeFileHeader header = header_of(point, position);
+  MR_RETURN_IF_ERROR(write_change_file(storage_, header, produce_spans, produce_keys));
+  if (header.patched) {
+    anchor_->patch_bytes += header.patched->patch.size();
+  } else if (anchor_) {
+    anchor_ = {point, position};
+  }
   changes_.reset();
   last_ = point;
   position_ = position;

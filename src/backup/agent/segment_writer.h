@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 
+#include "backup/agent/change_file.h"
 #include "backup/agent/deleted_spans.h"
 #include "backup/agent/layout.h"
 #include "backup/agent/overflow_file.h"
@@ -73,12 +74,21 @@ class SegmentWriter {
     uint64_t turn_ = 0;  ///< Counts the spans.
   };
 
+  ChangeFileHeader header_of(const Point& point, const std::string& position) const;
+
   env::Environment& env_;
   storage::Storage& storage_;
   const std::string temporary_directory_;
   const RetryRequest retry_;
   Point last_;
   std::string position_;
+  /// The last file with a whole position, to which patches refer.
+  struct Anchor {
+    Point point;
+    std::string position;
+    size_t patch_bytes = 0;  ///< Of all files since.
+  };
+  std::optional<Anchor> anchor_;  ///< nullopt: an older version must be able to read the segment.
   std::unique_ptr<Changes> changes_;
   bool has_lost_changes_ = false;
 };

@@ -41,7 +41,7 @@ Status UndoPointFinder::read_later_changes(RestorePlan plan, ChecksumSink sink) 
   if (!plan_->changes.empty()) {
     const Result<ChangeFileHeader> last = check_change_file(location_, plan_->changes.back());
     if (!last) return last.status();
-    plan.position = last->position;
+    plan.from = last->until();
     plan.changes.erase(plan.changes.begin(), plan.changes.begin() + std::ssize(plan_->changes));
   }
   const Result<ChangeSet> changes = ChangeSet::collect(clients_.environment(), location_, plan,

@@ -66,7 +66,7 @@ Result<std::optional<Finding>> verify_segment(storage::Storage& storage, const S
     Status read = header.status();
     if (read && i >= skipped) read = check_link(storage, *header, position);
     if (!read) return as_finding(read, directory, segment.changes[i].path());
-    position = position_checksum(header->position);
+    position = header->until();
     MR_RETURN_IF_ERROR(on_intact(i + 1));
   }
   return std::optional<Finding>();
@@ -115,7 +115,7 @@ class Verifier {
     const auto read = [&](size_t index) {
       auto& [header, end] = reads[index];
       header = read_change_file(storage_, segment.changes[index], count_span, count);
-      if (header) end = position_checksum(std::exchange(header->position, {}));
+      if (header) end = std::exchange(*header, {header->point, header->from}).until();
       meter.add_done();
       return header.status().code() == StatusCode::kUnavailable ? header.status() : Status::ok();
     };

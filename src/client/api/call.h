@@ -44,6 +44,12 @@ struct Call {
     request.retry = false;
     return std::move(*this);
   }
+  /// For a request with work in each of so many ranges. A thousand fit into the usual time limit.
+  Call for_ranges(uint64_t count) && {
+    constexpr uint64_t kMsPerRange = 3;
+    request.extra_timeout_ms = static_cast<uint32_t>(count / 1'000 * 1'000 * kMsPerRange);
+    return std::move(*this);
+  }
   Call with_header(std::string name, std::string value) && {
     request.fields.push_back({std::move(name), std::move(value)});
     return std::move(*this);

@@ -66,6 +66,10 @@ inline Call<responses::Range> get_range(std::string_view range) {
 inline Call<responses::Ranges> list_ranges() {
   return {make_request("GET", "/v1/ranges?limit=1000"), {"a list of ranges", "ranges"}};
 }
+/// Its field `total` is the number of ranges.
+inline Call<responses::Ranges> count_ranges() {
+  return {make_request("GET", "/v1/ranges?limit=1&page=1"), {"a list of ranges", "ranges"}};
+}
 inline Call<responses::TopRanges> list_top_ranges(uint64_t limit) {
   return {make_request("GET", "/v1/ranges/top?limit=" + std::to_string(limit)),
           {"a list of ranges", "busiest"}};
