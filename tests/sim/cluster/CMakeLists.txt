@@ -1,7 +1,7 @@
 mr_testing(mr_sim_nodes
   SOURCES agreement.cc group_model.cc key_space.cc sim_journal.cc sim_machine.cc sim_node.cc
           split_rows.cc pin_ledger.cc phantom_judge.cc precedence.cc serial_judge.cc
-          front_door.cc sim_security.cc
+          front_door.cc sim_security.cc declared_sizes.cc
   DEPS mr_rest mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # A library, because the sources of tests are not optimized.
@@ -23,6 +23,11 @@ mr_testing(mr_sim_weak
   SOURCES weak_application.cc weak_drill.cc weak_judge.cc weak_store_client.cc weak_watch.cc
   DEPS mr_sim_nodes mr_client mr_etcd_store mr_etcd_api Boost::json)
 
+# Its large clusters, which use its wiretap.
+mr_testing(mr_sim_large
+  SOURCES large_backup.cc large_clients.cc large_cluster.cc large_drill.cc
+  DEPS mr_sim_nodes mr_wire)
+
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
           merge_schedules.cc message_judge.cc placement_drill.cc stop_drill.cc
@@ -37,7 +42,7 @@ mr_binary(multiraft_sim
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
           merge_drill.cc progress_drill.cc pin_judge.cc saved_bytes.cc
           moment_judge.cc sharing_clients.cc sharing_drill.cc log_clients.cc busy_home_drill.cc
-  DEPS mr_sim_http mr_sim_weak mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire
+  DEPS mr_sim_http mr_sim_large mr_sim_weak mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire
        mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "coverage_points.h"
+#include "large_drill.h"
 #include "multiraft/status.h"
 #include "world.h"
 
@@ -29,6 +30,8 @@ struct Arguments {
   std::optional<uint64_t> minutes;
   std::optional<uint64_t> replay;
   std::optional<Schedule> schedule;
+  uint64_t nodes = 0;
+  uint64_t ranges = 0;
   bool merges = false;
   bool trace = false;
   bool coverage = false;
@@ -45,6 +48,7 @@ void print_usage(std::FILE* out) {
                "usage: multiraft_sim [--first S] [--seeds N | --minutes M] [--schedule NAME]\n"
                "                     [--merge] [--coverage] [--require-coverage] [--keep-going]\n"
                "       multiraft_sim --replay SEED [--schedule NAME] [--merge] [--trace]\n"
+               "       multiraft_sim --nodes N --ranges R [--first SEED] [--trace]\n"
                "schedules:");
   for (size_t i = 0; i < kSchedules; ++i) {
     std::fprintf(out, " %s", std::string(schedule_name(static_cast<Schedule>(i))).c_str());
@@ -87,6 +91,10 @@ Result<Arguments> parse(int argc, char** argv) {
         a.first = number.value_or(0);
       } else if (arg == "--minutes") {
         a.minutes = number;
+      } else if (arg == "--nodes") {
+        a.nodes = number.value_or(0);
+      } else if (arg == "--ranges") {
+        a.ranges = number.value_or(0);
       } else if (arg == "--replay") {
         a.replay = number;
       } else {
@@ -94,6 +102,9 @@ Result<Arguments> parse(int argc, char** argv) {
       }
       if (!number) return wrong(arg + " needs a number");
     }
+  }
+  if ((a.nodes != 0 || a.ranges != 0) && (a.nodes < 6 || a.ranges < 10 * a.nodes)) {
+    return wrong("a large cluster needs at least 6 --nodes, and 10 --ranges for each");
   }
   if (a.replay) {
     a.first = *a.replay;
@@ -130,7 +141,14 @@ RunResult run_one(uint64_t seed, const Arguments& a) {
   return run_seed(Settings::of(seed, current_schedule, a.merges), std::move(trace));
 }
 
+int run_large(const Arguments& a) {
+  const std::string violation = run_large_drill({a.first, a.nodes, a.ranges, a.trace});
+  if (!violation.empty()) std::printf("FAILED seed %" PRIu64 ": %s\n", a.first, violation.c_str());
+  return violation.empty() ? 0 : 1;
+}
+
 int run(const Arguments& a) {
+  if (a.nodes != 0) return run_large(a);
   std::signal(SIGABRT, on_crash);
   std::signal(SIGSEGV, on_crash);
   const std::time_t started = std::time(nullptr);

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/task.h"
+#include "declared_sizes.h"
 #include "kv/command.h"
 #include "kv/range_merge.h"
 
@@ -168,7 +169,9 @@ class SimMachine final : public kv::KvStateMachine {
         engine_.journal_, closed_, group_, std::move(*memory), index, term));
   }
   Result<uint64_t> hash() override { return memory_->hash(); }
-  std::shared_ptr<const kv::KvReader> reader() const override { return memory_->reader(); }
+  std::shared_ptr<const kv::KvReader> reader() const override {
+    return with_declared_size(memory_->reader(), engine_.options_.declared_size_factor);
+  }
 
   /// Applies the changes of the journal to the state in memory.
   Status replay() {

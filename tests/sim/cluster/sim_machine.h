@@ -28,6 +28,7 @@ struct SimEngineOptions {
   bool announces_stalls = true;
   /// A flush has made replicas durable that splits have made. May be null.
   std::function<void()> born = {};
+  uint64_t declared_size_factor = 1;  ///< See declared_sizes.h.
 };
 
 class SimEngine final : public kv::KvEngine {

@@ -100,9 +100,11 @@ node::KvNodeOptions SimNode::kv_node_options() {
   options.sizer.limits.bytes_max = settings_.range_bytes_max;
   if (settings_.history_bytes_max != 0) options.history_bytes_max = settings_.history_bytes_max;
   options.router.patience_ns = settings_.request_timeout_ns;  // As in the server.
-  options.sizer.interval_ns = 2 * settings_.election_ns;
-  options.sizer.idle_interval_ns = 6 * settings_.election_ns;
-  options.balance_interval_ns = 10 * settings_.election_ns;
+  if (!settings_.has_usual_upkeep) {
+    options.sizer.interval_ns = 2 * settings_.election_ns;
+    options.sizer.idle_interval_ns = 6 * settings_.election_ns;
+    options.balance_interval_ns = 10 * settings_.election_ns;
+  }
   options.stores.on_service = [this](GroupId, grpc::Service* service) {
     takes_store_calls_ = service && !service->hands_over() && !service->is_starting();
     if (service == nullptr && watch_.store_ends) watch_.store_ends(settings_.id);
@@ -135,9 +137,14 @@ cluster::ControllerOptions SimNode::controller_options() const {
   options.placement.merges = settings_.merges;
   options.placement.merges_tiny = settings_.merges;
   options.placement.merge_after_ns = 3 * settings_.election_ns;
-  options.placement.describe = [labels = settings_.labels](cluster::NodeLoad& load) {
+  if (settings_.has_usual_upkeep) {
+    options.placement = {};
+    options.placement.range_bytes_max = settings_.range_bytes_max;
+  }
+  const uint64_t disk_bytes = uint64_t{settings_.has_usual_upkeep ? 8U : 1U} << 40;
+  options.placement.describe = [labels = settings_.labels, disk_bytes](cluster::NodeLoad& load) {
     load.labels = labels;
-    load.disk_total_bytes = uint64_t{1} << 40;
+    load.disk_total_bytes = disk_bytes;
     load.disk_free_bytes = std::min(load.disk_free_bytes, load.disk_total_bytes);
   };
   options.operation_timeout_ns = settings_.operation_timeout_ns;

@@ -30,10 +30,12 @@ struct NodeSettings {
   bool has_log_per_worker = false;  ///< A new directory is created like one of release 0.5.0.
   bool varies_thread_load = false;  ///< So that the workers keep changing their threads.
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
-  uint64_t range_bytes_max = 0;     ///< Larger ranges are divided; 0: none is.
-  uint64_t history_bytes_max = 0;   ///< For the saved rows of a range; 0: the default.
-  bool merges = false;              ///< Placement merges small ranges.
-  bool merges_all = false;          ///< For it all ranges are small.
+  uint64_t range_bytes_max = 0;    ///< Larger ranges are divided; 0: none is.
+  uint64_t history_bytes_max = 0;  ///< For the saved rows of a range; 0: the default.
+  bool merges = false;             ///< Placement merges small ranges.
+  bool merges_all = false;         ///< For it all ranges are small.
+  /// Otherwise ranges are measured, balanced and repaired much sooner than in the server.
+  bool has_usual_upkeep = false;
   int64_t compare_interval_ns = 0;  ///< Between comparisons of replicas; 0: the default.
   std::string labels;
   bool repairs_groups = false;

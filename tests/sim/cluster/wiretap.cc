@@ -42,6 +42,7 @@ Wiretap::Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message,
 Wiretap::~Wiretap() { network_.set_tap(nullptr); }
 
 void Wiretap::listen(const std::string& host, std::span<char> bytes) {
+  if (on_write_) on_write_(bytes.size());
   for (std::span<char> rest = bytes; !rest.empty();) {
     wire::FrameHeader header;
     MR_ASSERT_MSG(rest.size() >= wire::kFrameHeaderBytes &&

@@ -41,6 +41,8 @@ class Wiretap {
   /// A bit of the next command flips in the memory of its sender, before the checksum of the frame
   /// is computed (trap 38).
   void flip_bit_in_memory() { ++memory_flips_; }
+  /// Calls `notice` with the size of each write to a stream.
+  void at_each_write(std::function<void(size_t)> notice) { on_write_ = std::move(notice); }
   /// Calls `notice` once, when the next snapshot stream begins.
   void at_next_snapshot(std::function<void(const wire::SnapshotHeader&)> notice) {
     on_snapshot_ = std::move(notice);
@@ -62,6 +64,7 @@ class Wiretap {
   Prng random_;
   const OnMessage on_message_;
   const OnRequest on_request_;
+  std::function<void(size_t)> on_write_;
   std::function<void(const wire::SnapshotHeader&)> on_snapshot_;
   std::function<bool(const wire::GroupMessage&)> matches_;
   std::function<void()> on_match_;
