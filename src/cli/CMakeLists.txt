@@ -2,7 +2,8 @@
 mr_module(cli COLD
   PUBLIC command.h command_line.h documents.h lock/signals.h manual.h output.h
          revocation_notes.h session.h
-  SOURCES backup_commands.cc bench_commands.cc change_commands.cc cluster_commands.cc command_line.cc
+  SOURCES backup_commands.cc backup_pieces.cc
+          bench_commands.cc change_commands.cc cluster_commands.cc command_line.cc
           group_commands.cc input.cc key_commands.cc manual.cc node_metrics.cc output.cc
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
           placement_commands.cc credentials.cc documents.cc security_commands.cc user_commands.cc

@@ -13,6 +13,7 @@
 #include "backup/source.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
+#include "cli/backup_pieces.h"
 #include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
@@ -118,46 +119,6 @@ void show(Session& session, const backup::Archive& archive) {
   show(session, archive, std::move(files));
 }
 
-/// Waits for the plan, because the other command first saves the explicit groups.
-Exit join_save(Session& session, storage::Storage& files, backup::Saver& saver,
-               const backup::Clients& clients) {
-  for (;; (void)clients.pause(500 * env::kMillisecond)) {
-    Result<backup::PiecePlan> plan = backup::PieceFiles(files).read_plan();
-    if (!plan && plan.status().code() != StatusCode::kNotFound)
-      return explain(session, plan.status());
-    const Result<uint64_t> ranges = plan ? saver.join(std::move(*plan)) : plan.status();
-    session.show_progress("");
-    if (ranges) {
-      session.complain("saved " + std::to_string(*ranges) +
-                       " ranges. The backup is complete when the command that has begun it ends");
-      return Exit::kOk;
-    }
-    if (backup::read_archive(files)) {
-      session.complain("the backup is complete");
-      return Exit::kOk;
-    }
-    if (plan)
-      return explain_remote(session, ranges.status(), client_api::download_group("0").request);
-    session.show_progress("waiting for a backup save without --join in " + files.describe(""));
-  }
-}
-
-/// Begins again if there is nothing to continue.
-Result<backup::Archive> continue_save(Session& session, storage::Storage& files,
-                                      backup::Saver& saver, backup::SnapshotHolder& snapshots) {
-  Result<backup::PiecePlan> plan = backup::PieceFiles(files).read_plan();
-  if (plan.status().code() == StatusCode::kNotFound) return saver.run();
-  if (!plan) return plan.status();
-  MR_RETURN_IF_ERROR(saver.check_cluster(*plan));
-  if (const client_api::MaybeFailure failure = snapshots.adopt(plan->snapshot)) {
-    if (!client_api::is_history_gone(*failure)) return client_api::status_of(*failure);
-    session.complain("the snapshot of the interrupted backup has expired, so it begins again");
-    return saver.run();
-  }
-  snapshots.keep_at_close();
-  return saver.resume(std::move(*plan));
-}
-
 Exit run_save(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
@@ -185,7 +146,11 @@ Exit run_save(Session& session, const Arguments& arguments) {
   options.progress = progress_of(session);
   backup::Clients clients = clients_of(session);
   backup::Saver saver(clients, **files, std::move(options));
-  if (arguments.has("join")) return join_save(session, **files, saver, clients);
+  if (arguments.has("join")) {
+    const Status joined = join_save(session, **files, saver, clients);
+    return joined ? Exit::kOk
+                  : explain_remote(session, joined, client_api::download_group("0").request);
+  }
   const auto saved = arguments.has("continue")
                          ? continue_save(session, **files, saver, snapshots.holder())
                          : saver.run();
@@ -282,24 +247,6 @@ std::string read_part(const Arguments& arguments, backup::Restorer::Options& opt
   if (arguments.has("end") && options.only_keys->end <= options.only_keys->start) {
     return "--end must be greater than --start";
   }
-  return {};
-}
-
-/// Returns what is wrong, or an empty string.
-std::string read_share(const Arguments& arguments, backup::Restorer::Options& options) {
-  constexpr uint64_t kSharesMax = 1'024;
-  if (!arguments.has("share")) return {};
-  const std::string text = arguments.text("share");
-  const size_t slash = std::min(text.find('/'), text.size());
-  const uint64_t number = parse_number(text.substr(0, slash)).value_or(0);
-  const uint64_t count = parse_number(text.substr(std::min(slash + 1, text.size()))).value_or(0);
-  if (number == 0 || number > count || count > kSharesMax) {
-    return "--share takes the number of this share and of all shares, as in --share 2/8";
-  }
-  if (options.only_keys || !options.only_groups.empty()) {
-    return "only a full restore has shares: leave out --share, or --only, --start and --end";
-  }
-  options.share = {number, count};
   return {};
 }
 

@@ -1,4 +1,4 @@
-"""Backups, feeds and health with many ranges. MULTIRAFT_RANGES=100000 is the long check."""
+"""Backups, feeds and health with many ranges. MULTIRAFT_RANGES=99990 is the long check."""
 
 import contextlib
 import itertools

@@ -265,7 +265,8 @@ TEST(PositionPatch, DoesNotGrowWithTheIdleRanges) {
     EXPECT_EQ(apply_position_patch(earlier, patch), packed_position(entries));
     return patch.size();
   };
-  EXPECT_LT(patch_bytes(100'000), 2 * patch_bytes(1'000));
+  // Each block of 128 KiB needs a header.
+  EXPECT_LT(patch_bytes(100'000), 3 * patch_bytes(1'000));
   EXPECT_FALSE(make_position_patch("12", "13"));
 }
 

@@ -87,11 +87,11 @@ TEST(WatchPosition, OfTenThousandRanges_FitsOnlyIntoABody) {
 
 TEST(WatchPosition, ShortTextForAHugePosition_IsNeitherWrittenNorParsed) {
   WatchPosition position{{"", kv::Revision(1)}};
-  for (uint64_t i = 0; i < 5'000; ++i) {
+  for (uint64_t i = 0; i < 12'000; ++i) {
     position[std::string(4'000, 'k') + std::to_string(10'000 + i)] = kv::Revision(1);
   }
   const std::string text = position_text(position);
-  ASSERT_LT(text.size(), 64 * limits::kKiB);
+  ASSERT_LT(text.size(), 128 * limits::kKiB);
   EXPECT_FALSE(parse_position(text, "", ""));
   EXPECT_FALSE(IdFormat::of_span("", "").id_of(position));
 }

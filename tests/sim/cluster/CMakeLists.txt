@@ -65,7 +65,9 @@ if(NOT MR_SANITIZED)
   add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 3)
   add_test(NAME multiraft_sim_more_history
            COMMAND multiraft_sim --schedule history --first 6 --seeds 15)
+  add_test(NAME multiraft_sim_large COMMAND multiraft_sim --nodes 9 --ranges 900)
   set_tests_properties(multiraft_sim_more multiraft_sim_more_merges multiraft_sim_zones
+                       multiraft_sim_large
                        multiraft_sim_more_history PROPERTIES LABELS ci TIMEOUT 900)
 endif()
 set_tests_properties(multiraft_sim multiraft_sim_merges multiraft_sim_history
