@@ -1,15 +1,22 @@
 #include "backup/archive_writer.h"
-#include "backup/piece_plan.h"
 
 #include <set>
 #include <utility>
 #include <vector>
+
+#include "backup/piece_plan.h"
 
 namespace multiraft::backup {
 namespace {
 
 constexpr const char* kClaimName = "WRITER";
 constexpr size_t kClaimBytesMax = 256;
+
+/// Storage that forbids deletion may keep them, because they name their token and snapshot.
+Status remove_pieces(storage::Storage& storage) {
+  Status removed = storage.remove_tree(kPiecesDirectory);
+  return removed.code() == StatusCode::kIoError ? Status::ok() : removed;
+}
 
 }  // namespace
 
@@ -45,7 +52,7 @@ Status ArchiveWriter::begin() {
     return remains.status();
   }
   // The plan goes first, so that it never names files that are gone.
-  if (has_pieces_) MR_RETURN_IF_ERROR(storage_.remove_tree(kPiecesDirectory));
+  if (has_pieces_) MR_RETURN_IF_ERROR(remove_pieces(storage_));
   for (const std::string& name : *remains) MR_RETURN_IF_ERROR(remove(name));
   return Status::ok();
 }
@@ -54,12 +61,19 @@ Status ArchiveWriter::begin_again(std::string token) {
   MR_RETURN_IF_ERROR(check_claim());
   token_ = std::move(token);
   MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
-  return storage_.remove_tree(kPiecesDirectory);
+  return remove_pieces(storage_);
 }
 
 /// The claim begins with the token of the plan, so the processes that have joined continue.
 Status ArchiveWriter::continue_after(const std::string& token) {
   MR_RETURN_IF_ERROR(list_remains().status());
+  const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
+  if (claim.status().code() == StatusCode::kUnavailable) return claim.status();
+  if (claim && *claim != token && !claim->starts_with(token + ".")) {
+    return {StatusCode::kAlreadyExists,
+            "a later backup has been started in " + storage_.describe("") +
+                ", so the earlier one cannot be continued: leave out --continue"};
+  }
   token_ = token + "." + token_;
   MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
   Status is_unfinished = list_remains().status();

@@ -29,6 +29,16 @@ std::string piece_path(std::string_view prefix, size_t piece) {
 }
 std::string plan_path() { return absl::StrCat(kPiecesDirectory, "/PLAN"); }
 
+/// False if the storage forbids overwriting, and another process was first.
+Result<bool> write_shared(storage::Storage& storage, const std::string& path,
+                          std::string_view bytes) {
+  const Status written = storage::write_small(storage, path, bytes);
+  if (written) return true;
+  const bool is_lost_race = written.code() == StatusCode::kIoError &&
+                            storage::read_small(storage, path, kPieceFileBytesMax).is_ok();
+  return is_lost_race ? Result<bool>(false) : written;
+}
+
 Status malformed_pieces() {
   return {StatusCode::kCorruption,
           "a file in its directory \"pieces\" is damaged, or from another version of multiraftctl"};
@@ -118,8 +128,7 @@ Result<bool> PieceFiles::take(size_t piece) {
   const Result<std::string> mark = storage::read_small(storage_, path, kPieceFileBytesMax);
   if (mark) return false;
   if (mark.status().code() != StatusCode::kNotFound) return mark.status();
-  MR_RETURN_IF_ERROR(storage::write_small(storage_, path, ""));
-  return true;
+  return write_shared(storage_, path, "");
 }
 
 Status PieceFiles::release_all() {
@@ -136,8 +145,9 @@ Status PieceFiles::release_all() {
 
 Status PieceFiles::write_saved(const PiecePlan& plan, size_t piece,
                                const std::vector<SavedSpan>& spans) {
-  return storage::write_small(storage_, piece_path(kSavedPrefix, piece),
-                              encode_saved_spans(plan.snapshot, spans));
+  return write_shared(storage_, piece_path(kSavedPrefix, piece),
+                      encode_saved_spans(plan.snapshot, spans))
+      .status();
 }
 
 Result<std::vector<SavedSpan>> PieceFiles::read_saved(const PiecePlan& plan, size_t piece) {

@@ -53,7 +53,11 @@ uint64_t Restorer::floor_time_ms() const { return std::max(now_ms(), began_ms_);
 
 Status Restorer::run() {
   MR_RETURN_IF_ERROR(check());
-  if (options_.share.number > 1) return options_.is_dry ? Status::ok() : load_share();
+  if (options_.share.number > 1) {
+    MR_RETURN_IF_ERROR(options_.is_dry ? Status::ok() : load_share());
+    warn_of_expired_keys();
+    return Status::ok();
+  }
   const Result<registry::RegistryView> saved_registry = options_.source->read_registry();
   if (!saved_registry) return saved_registry.status();
   const registry::RegistryView& former = *saved_registry;

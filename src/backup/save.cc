@@ -100,7 +100,10 @@ Status Saver::check_cluster(const PiecePlan& plan) {
 Result<Archive> Saver::resume(PiecePlan plan) {
   plan_ = std::move(plan);
   MR_RETURN_IF_ERROR(check_cluster(*plan_));
-  MR_RETURN_IF_ERROR(writer_.continue_after(plan_->token));
+  if (Status claimed = writer_.continue_after(plan_->token); !claimed) {
+    if (claimed.code() != StatusCode::kUnavailable) plan_.reset();
+    return claimed;
+  }
   connect();
   archive_ = plan_->archive;
   StateReader registry_reader;
@@ -230,7 +233,9 @@ Status Saver::save_keyspace() {
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
     }
     Status saved = save_at(snapshot);
-    if (!plan_ && options_.release_snapshot) options_.release_snapshot();
+    // The writer that has replaced this one may be continuing at the same snapshot.
+    const bool is_shared = plan_ || (was_divided_ && saved.code() == StatusCode::kConflict);
+    if (!is_shared && options_.release_snapshot) options_.release_snapshot();
     if (!fetcher_->take_expiry() || saved) return saved;
     archive_.snapshot_ms = 0;
     if (options_.needs_first_snapshot) {

@@ -106,7 +106,11 @@ client_api::MaybeFailure SnapshotHolder::adopt(const std::string& id) {
     if (id != held_) release_held();
     options_.ranges = count_ranges(*client_);
     failure = renew_snapshot(*client_, env_, id, options_);
-    if (!failure && held_.empty()) hold(id);
+    const bool is_delayed = failure && client_api::is_temporary(*failure);
+    if (is_delayed) failure.reset();
+    if (failure || !held_.empty()) return;
+    held_ = id;
+    is_delayed ? renew_after(0) : hold(id);
   });
   return failure;
 }
@@ -119,6 +123,13 @@ void SnapshotHolder::hold(const std::string& id) {
 
 void SnapshotHolder::keep_at_close() {
   thread_->run_and_wait([this] { is_kept_ = true; });
+}
+
+void SnapshotHolder::leave() {
+  thread_->run_and_wait([this] {
+    held_.clear();
+    release_held();
+  });
 }
 
 void SnapshotHolder::release() {

@@ -55,10 +55,13 @@ class SnapshotHolder {
 
   /// Releases the snapshot before it.
   client_api::MaybeFailure take(const KeySpan& span, Snapshot& taken);
-  /// Like take(), for a snapshot that an interrupted program has left.
+  /// Like take(), for a snapshot that an interrupted program has left. It also succeeds while some
+  /// ranges are unavailable, so the snapshot may be gone.
   client_api::MaybeFailure adopt(const std::string& id);
   /// From now on close() leaves this snapshot to expire, so that another program can adopt it.
   void keep_at_close();
+  /// Stops renewing the snapshot without releasing it, because another program may have adopted it.
+  void leave();
   /// If the cluster cannot be reached, the snapshot is left to expire.
   void release();
   /// Like release(), for a program that is ending: take() fails from now on.

@@ -154,12 +154,13 @@ Exit run_save(Session& session, const Arguments& arguments) {
   const auto saved = arguments.has("continue")
                          ? continue_save(session, **files, saver, snapshots.holder())
                          : saver.run();
-  if (!saved && saver.plan()) {
+  const bool is_replaced = saved.status().code() == StatusCode::kConflict;
+  if (!saved && !is_replaced && saver.plan()) {
     session.show_progress("");
     session.complain(
         "the saved ranges are kept. To finish this backup, run the command again with --continue "
         "within five minutes");
-  } else if (!saved) {
+  } else if (!saved && !is_replaced) {
     snapshots.holder().release();
   }
   if (!saved)

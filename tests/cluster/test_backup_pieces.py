@@ -2,14 +2,13 @@
 
 import http.server
 import json
-import subprocess
 import threading
 import time
 
 import pytest
 from contents import SHARDED, read_items, read_ranges
 from following import Location
-from harness import BIN, eventually
+from harness import eventually
 from tcp_proxy import TcpProxy
 from test_backup import ctl
 from test_backup_faults import one_node, proxy
@@ -114,11 +113,40 @@ def test_KilledSave_IsNotContinuedFromAnotherCluster(new_cluster, source, tmp_pa
     interrupt_save(source, tmp_path / "b")
     other = one_node(new_cluster)
     for flag in ("--continue", "--join"):
-        done = subprocess.run(
-            [BIN / "multiraftctl", "--endpoints", other.url, "backup", "save", tmp_path / "b", flag],
-            capture_output=True, text=True, check=False)
-        assert done.returncode != 0 and "another cluster" in done.stderr, done
+        with start_ctl(other, "save", tmp_path / "b", flag) as command:
+            assert "another cluster" in command.stderr.read()
+        assert command.returncode != 0
     ctl(source, "backup", "save", tmp_path / "b", "--continue")
+
+
+def test_ReplacedSave_LeavesTheSnapshotToItsSuccessor(source, tmp_path):
+    slow, later = Downloads(free=8), Downloads(free=1)
+    words = ("save", tmp_path / "b", "--parallel", 1)
+    with proxy(source, slow) as slow_front, proxy(source, later) as later_front:
+        with start_ctl(slow_front, *words) as first:
+            assert slow.is_holding.wait(60)
+            second = start_ctl(later_front, *words, "--continue")
+            assert later.is_holding.wait(60)
+            slow.may_go_on.set()
+            assert "another backup has been started" in first.stderr.read()
+        later.may_go_on.set()
+        output = second.communicate()[1]
+    assert (first.returncode, second.returncode) == (4, 0), output
+    assert_has_only_listed_files(source, tmp_path / "b")
+
+
+def test_Save_IsContinuedAlthoughTheFirstRenewalFails(source, tmp_path):
+    interrupt_save(source, tmp_path / "b")
+    downloads = Downloads()
+
+    def decide(method, target):
+        if method not in ("GET", "DELETE") and target.startswith("/v1/snapshots/"):
+            return 503, "application/problem+json", b'{"code":"no_leader"}'
+        return downloads(method, target)
+
+    with proxy(source, decide) as front:
+        ctl(front, "--timeout", 1, "backup", "save", tmp_path / "b", "--continue")
+    assert len(downloads.ranges) == RANGES - 20
 
 
 def test_JoinedProcess_SavesTheFreePieces(new_cluster, source, tmp_path):
@@ -181,7 +209,7 @@ def test_SharesOfARestore_SpareTheFirstOneTheirRanges(new_cluster, source, tmp_p
         if path.endswith("/load") and f"<{KEYS[0]}>".encode() in body:
             others_have_loaded.wait(60)
         if path.endswith("/load") and others_have_loaded.is_set():
-            time.sleep(0.2)  # Otherwise the first share would be done before it hears of the others.
+            time.sleep(0.2)  # Otherwise the first share ends before it hears of the others.
 
     words = ("restore", tmp_path / "b", "--yes", "--parallel", 1, "--share")
     with relay([node], hold, http.server.ThreadingHTTPServer) as front:

@@ -39,12 +39,17 @@ Archiver::~Archiver() {
   }
   bases_.stop();
   checks_.stop();
+  if (unfinished_) snapshots_.leave();
 }
 
 bool Archiver::adopt(UnfinishedBase base) {
   const Record record = place_.reporter.record();
-  if (record.wants_base() || record.is_damaged() || base.plan.archive.epoch != place_.epoch ||
-      snapshots_.adopt(base.plan.snapshot)) {
+  if (record.wants_base() || record.is_damaged() || base.plan.archive.epoch != place_.epoch) {
+    return false;
+  }
+  if (const client_api::MaybeFailure failure = snapshots_.adopt(base.plan.snapshot)) {
+    place_.options.log("cannot continue the unfinished base: " +
+                       client_api::status_of(*failure).message());
     return false;
   }
   snapshots_.keep_at_close();
@@ -222,12 +227,21 @@ Status Archiver::save_base(SnapshotRequest& request) {
     return place_.confirm_turn().status();
   };
   const auto inner = storage::subdirectory(place_.storage, directory);
-  saving.on_divided = [this] { snapshots_.keep_at_close(); };
+  bool is_divided = unfinished_.has_value();
+  saving.on_divided = [this, &is_divided] {
+    is_divided = true;
+    snapshots_.keep_at_close();
+  };
   backup::Saver saver(place_.clients, *inner, std::move(saving));
   const Result<backup::Archive> saved =
       unfinished_ ? saver.resume(std::move(unfinished_->plan)) : saver.run();
   unfinished_.reset();
-  if (saver.plan()) unfinished_ = {*id, request.segment, *saver.plan()};
+  // After any other error, the next attempt would fail too, or needs the space of this one.
+  const StatusCode code = saved.status().code();
+  if (saver.plan() && (code == StatusCode::kUnavailable || code == StatusCode::kCancelled)) {
+    unfinished_ = {*id, request.segment, *saver.plan()};
+  }
+  if (code == StatusCode::kConflict && is_divided) snapshots_.leave();
   if (!saved) return saved.status();
   std::string missing;
   for (const GroupId group : saved->missing) missing += " " + to_string(group);

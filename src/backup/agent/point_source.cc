@@ -24,12 +24,18 @@ Result<PointSource::Part> PointSource::open_part(storage::Storage& storage,
   return part;
 }
 
+void PointSource::set_base(Part base) {
+  base_ = std::move(base);
+  for (const backup::ArchiveFile& file : base_.source->archive().files)
+    base_files_[file.name] = &file;
+}
+
 Result<std::unique_ptr<PointSource>> PointSource::open_saved(storage::Storage& storage) {
   Result<Part> base = open_part(storage, "");
   if (!base) return base.status();
   std::unique_ptr<PointSource> self(new PointSource());
   self->name_ = storage.describe("");
-  self->base_ = std::move(*base);
+  self->set_base(std::move(*base));
   self->archive_ = self->base_.source->archive();
   return self;
 }
@@ -45,7 +51,7 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   self->name_ = storage.describe("") + " at " + time_text(plan.point.time_ms);
   Result<Part> base = open_part(storage, base_directory(plan.base));
   if (!base) return base.status();
-  self->base_ = std::move(*base);
+  self->set_base(std::move(*base));
   MR_RETURN_IF_ERROR(self->open_groups(storage, plan));
   Result<ChangeSet> changes =
       ChangeSet::collect(env, storage, plan, span, temporary_directory, progress);
@@ -127,9 +133,7 @@ Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
     if (!summary) return explain(summary.status());
     return summary;
   }
-  const std::vector<backup::ArchiveFile>& saved = base_.source->archive().files;
-  const auto original = std::ranges::find(saved, file.name, &backup::ArchiveFile::name);
-  MR_ASSERT(original != saved.end());
+  const backup::ArchiveFile* const original = base_files_.at(file.name);
   const Result<KeySpan> span = keys_of(*original);
   if (!span) return span.status();
 

@@ -50,6 +50,7 @@ class PointSource final : public backup::Source {
 
   PointSource() = default;
   static Result<Part> open_part(storage::Storage& storage, const std::string& directory);
+  void set_base(Part base);
   Status open_groups(storage::Storage& storage, const RestorePlan& plan);
   backup::Source& source_of(GroupId group);
   Status explain(const Status& error) const;
@@ -59,6 +60,7 @@ class PointSource final : public backup::Source {
   std::string name_;
   uint64_t edition_ = 0;
   Part base_;
+  std::map<std::string, const backup::ArchiveFile*> base_files_;
   std::map<std::string, Part> archives_;        ///< Those with groups, by their directories.
   std::map<GroupId, backup::Source*> sources_;  ///< Other groups come from the base.
   std::optional<ChangeSet> changes_;            ///< Empty for the output of `backup save`.
