@@ -147,8 +147,11 @@ void Cuts::start(const Lane& lane, std::shared_ptr<Party> party) {
         own.avoids_wider = false;
         own.waiting_since.reset();
         // The position of many ranges is worth moving.
-        each.done(party->waiters.size() == 1 ? std::move(reply)
-                                             : Routed<Cut>{{cut_within(reply.value(), own)}});
+        if (party->waiters.size() == 1) {
+          each.done(std::move(reply));
+          break;
+        }
+        each.done({{cut_within(reply.value(), own)}});
         continue;
       }
       ++own.failures;

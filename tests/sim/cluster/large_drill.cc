@@ -69,6 +69,7 @@ class LargeRun {
         std::bit_floor(std::max<uint64_t>(drill_.ranges / (3 * drill_.nodes), 1));
     if (!clients_.split_evenly(stride) || !clients_.settle()) return false;
     if (!clients_.split_evenly(1) || !clients_.fill() || !cluster_.pass(kPhaseNs)) return false;
+    if (!clients_.settle()) return false;
     figures_.terabytes = static_cast<double>(range_bytes_ * drill_.ranges) / 1e12;
     clients_.expect(LargeClients::Health::kOk);
     clients_.write_to(kSteadyRanges);
@@ -93,6 +94,9 @@ class LargeRun {
   bool write_steadily() {
     cluster_.say("the steady phase begins");
     figures_.work_ms_per_point = 1e3 * in_seconds(least_work_ns() - work_without_backup_ns_);
+    if (figures_.work_ms_per_point <= 0) {
+      cluster_.violate("STUCK: ranges keep moving, so the work of the backup cannot be measured");
+    }
     if (clients_.range_count() != drill_.ranges) {
       cluster_.violate(std::format("WRONG: {} ranges within their limit have become {}",
                                    drill_.ranges, clients_.range_count()));
