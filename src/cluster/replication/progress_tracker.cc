@@ -51,6 +51,7 @@ void ProgressTracker::excuse(const host::ReplicaProgress& replica, bool is_new,
   if (tracked.excused_until == kOnceItHasState && !replica.has_state) {
     // Its leader reports that it needs a snapshot. A report of its own would outlast its promotion.
     verdict.caught_up = !replica.stopped;
+    verdict.has_leader |= is_new;  // The leader adds it only after it has been created.
     return;
   }
   if (tracked.excused_until == kOnceItHasState || (was_well && !verdict.has_leader)) {

@@ -72,7 +72,10 @@ TEST_F(ProgressTrackerTest, ReplicaWithoutALeaderAtTheStart_IsReportedAtOnce) {
 TEST_F(ProgressTrackerTest, TargetOfAMove_IsReportedOnlyIfItStaysBehindAfterItsSnapshot) {
   tracker_.update({}, {});
   replica_.has_state = replica_.has_leader = false;
+  EXPECT_TRUE(follow(0, 0));
+  EXPECT_TRUE(tracker_.leaderless().empty());
   for (int i = 0; i < 10; ++i) EXPECT_TRUE(follow(0, 0));
+  EXPECT_EQ(tracker_.leaderless(), std::vector{GroupId(7)});
   replica_.has_state = true;
   for (int i = 0; i < 2; ++i) EXPECT_TRUE(follow(10, 5));
   EXPECT_FALSE(follow(10, 5));
