@@ -19,14 +19,14 @@ constexpr int64_t kSettledNs = 5 * env::kSecond;
 constexpr int64_t kSettlingNsMax = 600 * env::kSecond;
 constexpr uint64_t kTicksPerSecond = 100;
 constexpr uint64_t kTicksPerHealth = 25;
+constexpr uint64_t kWriteStride = 7'919;  ///< A prime, so that all ranges get their turn.
 
 std::string first_key_of(uint64_t range) { return std::format("k{:06}", range); }
 
 }  // namespace
 
-uint64_t LargeClients::any_node() {
-  return random_.between(cluster_.size() / 2 + 1, cluster_.size());
-}
+/// In turn, so that equal intervals have equal work.
+uint64_t LargeClients::any_node() { return cluster_.size() - ++calls_ % (cluster_.size() / 2); }
 
 /// Each write has an idempotency key, like those of the client libraries.
 void LargeClients::put(const std::string& key, const std::string& value, Done done) {
@@ -109,9 +109,22 @@ bool LargeClients::settle() {
   return false;
 }
 
+bool LargeClients::pause_placement(bool pauses) {
+  const auto change = [this, pauses](size_t, Done done) {
+    cluster_.on(cluster_.size(), [this, pauses, done = std::move(done)](keyspace::Router& router) {
+      router.service().administration().change(
+          router.local_caller(), service::PausePlacement{pauses}, {},
+          [this, done](const service::Reply<service::ChangeAnswer>& reply) {
+            reply.is_ok() ? done() : cluster_.violate("FAILED CALL: " + reply.error().detail);
+          });
+    });
+  };
+  return run_all("the changes of placement", 1, change) && (!pauses || cluster_.pass(kSettledNs));
+}
+
 void LargeClients::tick() {
   if (++ticks_ % kTicksPerHealth == 0) ask_health();
-  if (written_ranges_ != 0) write();
+  if (written_ranges_ != 0 && ticks_ % (kTicksPerSecond / writes_per_second_) == 0) write();
   if (random_.chance(splits_per_second_ / kTicksPerSecond)) {
     split(std::format("{}/{}", first_key_of(random_.below(ranges_)), ticks_),
           [this] { ++splits_; });
@@ -120,7 +133,7 @@ void LargeClients::tick() {
 
 /// The writes of a key do not overlap, so that its last value is known.
 void LargeClients::write() {
-  const uint64_t range = random_.below(written_ranges_) * ranges_ / written_ranges_;
+  const uint64_t range = ++writes_ * kWriteStride % written_ranges_ * ranges_ / written_ranges_;
   const std::string key = first_key_of(range) + "/w";
   if (!open_keys_.insert(key).second) return;
   values_[key] = std::to_string(ticks_);

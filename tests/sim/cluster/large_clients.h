@@ -29,11 +29,16 @@ class LargeClients {
   bool fill();
   /// Waits until health is ok, all nodes have ranges, and none has moved for a while.
   bool settle();
+  /// Also waits until the moves that have begun are over.
+  bool pause_placement(bool pauses);
   /// Call it every 10 ms.
   void tick();
 
-  /// 100 writes per second go to so many ranges. 0 stops them.
-  void write_to(uint64_t ranges) { written_ranges_ = ranges; }
+  /// The writes go to so many ranges in turn, at most 100 per second. 0 stops them.
+  void write_to(uint64_t ranges, uint64_t per_second = 0) {
+    written_ranges_ = ranges;
+    writes_per_second_ = per_second;
+  }
   void split_per_second(double splits) { splits_per_second_ = splits; }
   void expect(Health health) { expected_ = health; }
 
@@ -61,6 +66,9 @@ class LargeClients {
   Prng random_;
   const uint64_t ranges_;
   uint64_t ticks_ = 0;
+  uint64_t calls_ = 0;
+  uint64_t writes_ = 0;
+  uint64_t writes_per_second_ = 0;
   uint64_t written_ranges_ = 0;
   double splits_per_second_ = 0;
   Health expected_ = Health::kAny;

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <format>
 #include <print>
+#include <vector>
 
 #include "base/range_size.h"
 #include "large_backup.h"
@@ -15,6 +16,9 @@ namespace {
 
 constexpr uint64_t kSizeRatio = 10;
 constexpr uint64_t kSteadyRanges = 10;
+/// So few that they do not hide the work of a restore point.
+constexpr uint64_t kSteadyWritesPerSecond = 5;
+constexpr uint64_t kBusyWritesPerSecond = 100;
 constexpr double kSplitsPerSecond = 18;
 constexpr uint64_t kRestartedNodes = 2;
 constexpr int64_t kPhaseNs = 10 * env::kSecond;
@@ -69,33 +73,35 @@ class LargeRun {
         std::bit_floor(std::max<uint64_t>(drill_.ranges / (3 * drill_.nodes), 1));
     if (!clients_.split_evenly(stride) || !clients_.settle()) return false;
     if (!clients_.split_evenly(1) || !clients_.fill() || !cluster_.pass(kPhaseNs)) return false;
-    if (!clients_.settle()) return false;
+    // Moves would count as work of the backup, and later as messages of the restarts.
+    if (!clients_.pause_placement(true)) return false;
     figures_.terabytes = static_cast<double>(range_bytes_ * drill_.ranges) / 1e12;
     clients_.expect(LargeClients::Health::kOk);
-    clients_.write_to(kSteadyRanges);
-    work_without_backup_ns_ = least_work_ns();
+    work_at_rest_ns_ = usual_work_ns();
+    clients_.write_to(kSteadyRanges, kSteadyWritesPerSecond);
     if (!backup_.begin()) return false;
     figures_.snapshot_round_trips = static_cast<double>(backup_.snapshot_ns()) / kZoneRoundTripNs;
     return cluster_.pass(kCalmingNs);
   }
 
-  /// In the quietest interval of a phase, because placement moves some ranges now and then.
-  int64_t least_work_ns() {
-    int64_t least_ns = INT64_MAX;
-    for (int64_t passed_ns = 0; passed_ns < kPhaseNs; passed_ns += kRestorePointNs) {
+  /// The median over the intervals of a phase, of which one may have no restore point.
+  int64_t usual_work_ns() {
+    std::vector<int64_t> works_ns(kPhaseNs / kRestorePointNs);
+    for (int64_t& work_ns : works_ns) {
       const int64_t before_ns = cluster_.work_ns();
       cluster_.pass(kRestorePointNs);
-      least_ns = std::min(least_ns, cluster_.work_ns() - before_ns);
+      work_ns = cluster_.work_ns() - before_ns;
     }
-    return least_ns;
+    std::ranges::sort(works_ns);
+    return works_ns[works_ns.size() / 2];
   }
 
   /// The same writes at both sizes.
   bool write_steadily() {
     cluster_.say("the steady phase begins");
-    figures_.work_ms_per_point = 1e3 * in_seconds(least_work_ns() - work_without_backup_ns_);
+    figures_.work_ms_per_point = 1e3 * in_seconds(usual_work_ns() - work_at_rest_ns_);
     if (figures_.work_ms_per_point <= 0) {
-      cluster_.violate("STUCK: ranges keep moving, so the work of the backup cannot be measured");
+      cluster_.violate("WRONG: the work of the backup is lost among other work");
     }
     if (clients_.range_count() != drill_.ranges) {
       cluster_.violate(std::format("WRONG: {} ranges within their limit have become {}",
@@ -106,7 +112,8 @@ class LargeRun {
 
   bool split_constantly() {
     cluster_.say("the splits begin");
-    clients_.write_to(drill_.ranges);
+    if (!clients_.pause_placement(false)) return false;
+    clients_.write_to(drill_.ranges, kBusyWritesPerSecond);
     clients_.split_per_second(kSplitsPerSecond);
     if (!cluster_.pass(kGapNsMax + kCalmingNs)) return false;
     clients_.split_per_second(0);
@@ -118,8 +125,8 @@ class LargeRun {
 
   /// The messages of the cluster at rest do not count.
   bool restart_nodes() {
-    clients_.write_to(kSteadyRanges);
-    if (!cluster_.pass(kCalmingNs)) return false;
+    clients_.write_to(kSteadyRanges, kSteadyWritesPerSecond);
+    if (!clients_.pause_placement(true)) return false;
     cluster_.say("the restarts begin");
     clients_.expect(LargeClients::Health::kAvailable);
     const uint64_t before_rest = cluster_.messages();
@@ -169,7 +176,7 @@ class LargeRun {
   LargeClients clients_;
   LargeBackup backup_;
   LargeFigures figures_;
-  int64_t work_without_backup_ns_ = 0;
+  int64_t work_at_rest_ns_ = 0;
 };
 
 std::string run_at_size(const LargeDrill& drill, LargeFigures& figures) {
@@ -179,7 +186,7 @@ std::string run_at_size(const LargeDrill& drill, LargeFigures& figures) {
   std::println(
       "{} nodes, {} ranges, {:.2f} TB declared\n"
       "  snapshot: {:.0f} round trips\n"
-      "  work per restore point: {:.0f} ms\n"
+      "  work per restore point: {:.1f} ms\n"
       "  longest time without a restore point: {:.1f} s, with splits {:.1f} s, with restarts "
       "{:.1f} s\n"
       "  messages per range of a restarted node: {:.1f}\n"
