@@ -24,7 +24,7 @@ namespace {
 namespace json = boost::json;
 
 constexpr int64_t kPlacementPollNs = 200 * env::kMillisecond;
-constexpr size_t kBordersAtOnce = 20;
+constexpr size_t kBordersAtOnce = 10;  ///< The longest ones, in base64, fit into a body of 64 KiB.
 
 /// Older versions have stored rules with labels that no node can have. A node would refuse them.
 class LabelFilter {

@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from contents import SHARDED, get_json, read_items
+from contents import SHARDED, get_json, read_items, read_ranges
 from following import Location, seconds_of
 from harness import STEADY, eventually
 from history import values_of
@@ -37,7 +37,7 @@ def divide(node, keys):
     with ThreadPoolExecutor(32) as pool:
         while step := step // 2:
             level = keys[step - 1::2 * step]
-            size = min(50, len(level) // 32 + 1)
+            size = min(60_000 // len(keys[0]), 50, len(level) // 32 + 1)  # A body has 64 KiB.
             list(pool.map(split, (level[at:at + size] for at in range(0, len(level), size))))
 
 
@@ -109,6 +109,15 @@ def test_Backup_KeepsUpThroughARollingRestart_AndIsRestored(new_cluster, tmp_pat
     assert gap <= GAP_SECONDS_MAX
 
 
+def test_LongestBoundaries_AreRestored(new_cluster, tmp_path):
+    node, restored = one_node(new_cluster), one_node(new_cluster)
+    keys = sorted(random.Random(number).randbytes(2048).hex() for number in range(40))
+    divide(node, keys)
+    ctl(node, "backup", "save", tmp_path / "b")
+    ctl(restored, "backup", "restore", tmp_path / "b", "--yes", "--parallel", 1)
+    assert [each.start.decode() for each in read_ranges(restored)] == ["", *keys]
+
+
 @pytest.mark.long
 def test_LongBoundaries_AreReportedAtHalfOfTheirLimit_AndRefusedBeyondIt(new_cluster, tmp_path):
     node = one_node(new_cluster)
@@ -117,7 +126,8 @@ def test_LongBoundaries_AreReportedAtHalfOfTheirLimit_AndRefusedBeyondIt(new_clu
     assert "limit_near" not in problems(node)
     divide(node, keys[2500:5100])
     assert "19 of at most 20 MiB" in problems(node)["limit_near"]["summary"]
-    assert node.ask("POST", "/v1/ranges/split", {"keys": keys[5100:]}).status == 409
+    statuses = [node.ask("POST", "/v1/ranges/split", {"keys": [key]}).status for key in keys[5100:]]
+    assert statuses == [200] * 20 + [409] * 80
     with Location(tmp_path / "b", tmp_path) as location:
         location.follow([node], "--every", "2s")
         location.next_point(node)
