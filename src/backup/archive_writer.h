@@ -24,7 +24,7 @@ class ArchiveWriter {
   Status begin_again(std::string token);
   /// Instead of begin(): takes over the backup whose plan has this token, and keeps its files.
   Status continue_after(const std::string& token);
-  /// Instead of begin(): adds files to that backup, whoever owns it. It must not call finish().
+  /// Replaces begin() in a process that only adds files to the backup with this token.
   void join(std::string token);
   /// For the plan of a backup.
   const std::string& token() const { return token_; }

@@ -117,7 +117,7 @@ Status PieceSaver::await_others() {
   }
 }
 
-/// A list may name a file that somebody has deleted since, so only those that exist count.
+/// A listed file may have been deleted since it was saved, so only existing files count.
 Status PieceSaver::collect() {
   std::vector<std::vector<SavedSpan>> pieces(plan_.starts.size());
   MR_RETURN_IF_ERROR(

@@ -3,7 +3,6 @@
 import http.server
 import json
 import threading
-import time
 
 import pytest
 from contents import SHARDED, read_items, read_ranges
@@ -205,11 +204,16 @@ def test_SharesOfARestore_SpareTheFirstOneTheirRanges(new_cluster, source, tmp_p
     ctl(source, "backup", "save", tmp_path / "b")
     node, others_have_loaded = one_node(new_cluster), threading.Event()
 
+    others_have_exited = threading.Event()
+
     def hold(path, body):
-        if path.endswith("/load") and f"<{KEYS[0]}>".encode() in body:
+        """The first share waits at its first range, and again in the middle of the second share."""
+        if not path.endswith("/load"):
+            return
+        if f"<{KEYS[0]}>".encode() in body:
             others_have_loaded.wait(60)
-        if path.endswith("/load") and others_have_loaded.is_set():
-            time.sleep(0.2)  # Otherwise the first share ends before it hears of the others.
+        elif others_have_loaded.is_set() and f"<{KEYS[len(KEYS) // 2]}>".encode() in body:
+            others_have_exited.wait(60)
 
     words = ("restore", tmp_path / "b", "--yes", "--parallel", 1, "--share")
     with relay([node], hold, http.server.ThreadingHTTPServer) as front:
@@ -218,7 +222,9 @@ def test_SharesOfARestore_SpareTheFirstOneTheirRanges(new_cluster, source, tmp_p
             assert any("waiting for the earlier shares" in line for line in share.stderr)
         assert node.request("GET", "/v1/kv?count_only=true").status == 503
         others_have_loaded.set()
-        outputs = [share.communicate()[1] for share in shares]
+        outputs = [share.communicate()[1] for share in shares[:2]]
+        others_have_exited.set()
+        outputs.append(shares[2].communicate()[1])
     assert [share.returncode for share in shares] == [0, 0, 0], outputs
     assert values(node) == values(source)
     assert sum(f"<{KEYS[-1]}>".encode() in body for _, body in front.pieces) == 1

@@ -3,10 +3,8 @@
 import itertools
 import json
 import os
-import threading
 import time
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from bank import Bank
@@ -338,34 +336,32 @@ def test_Backlog_IsOnlyForTheFeedsUser(new_cluster: NewCluster) -> None:
 
 def test_ConsumerThatIsSlowerThanTheWriters_ReachesCheckpoints(new_cluster: NewCluster) -> None:
     node = new_cluster(flags=STEADY).add(1).start().wait_ready()
-    keys, is_done = numbered("slow/", 200), threading.Event()
+    keys = numbered("slow/", 200)
     copy = new_consumer(node, "slow", compact=True)
     put_all(node, keys, "0" * 20_000)
     copy.catch_up(node)
+    passes = itertools.count(1)
 
     def overwrite() -> None:
         """Each pass goes through the keys in their order."""
-        for version in itertools.takewhile(lambda _: not is_done.wait(0.05), itertools.count(1)):
-            put_all(node, keys, str(version).zfill(20_000))
+        put_all(node, keys, str(next(passes)).zfill(20_000))
 
-    with ThreadPoolExecutor(1) as pool, copy.stream(node, checkpoint="1s") as events:
-        writer = pool.submit(overwrite)
-        try:
-            began, checkpoints = time.monotonic(), 0
-            for event in events:
-                assert time.monotonic() < began + 120, "the consumer gets no checkpoint"
-                if event.kind == "put":
-                    copy.apply(event)
-                    time.sleep(0.003)
-                elif event.kind == "checkpoint":
-                    versions = [int(copy.keys[key].lstrip("0") or 0) for key in keys]
-                    assert versions == sorted(versions, reverse=True)
-                    assert versions[0] - versions[-1] <= 1
-                    checkpoints += time.monotonic() > began + 8
-                if checkpoints == 2:
-                    break
-        finally:
-            is_done.set()
-        writer.result()
+    with copy.stream(node, checkpoint="1s") as events:
+        overwrite()
+        began, checkpoints, received = time.monotonic(), 0, 0
+        for event in events:
+            assert time.monotonic() < began + 120, "the consumer gets no checkpoint"
+            if event.kind == "put":
+                copy.apply(event)
+                received += 1
+                if received % 25 == 0:  # The writer is eight times as fast as the consumer.
+                    overwrite()
+            elif event.kind == "checkpoint":
+                versions = [int(copy.keys[key].lstrip("0") or 0) for key in keys]
+                assert versions == sorted(versions, reverse=True)
+                assert versions[0] - versions[-1] <= 1
+                checkpoints += time.monotonic() > began + 8
+            if checkpoints == 2:
+                break
         assert checkpoints == 2
         eventually(lambda: "checkpoint_age_seconds" in copy.status(node), "the age of a checkpoint")

@@ -52,7 +52,7 @@ LargeCluster::LargeCluster(uint64_t seed, uint64_t nodes, uint64_t declared_size
   watch_.say = [this](NodeId node, std::string_view text) {
     if (trace_) say(std::format("node {}: {}", node.value, text));
   };
-  watch_.ends = [this] { violate("REFUSED: a node ends by itself"); };
+  watch_.ends = [this] { violate("REFUSED: a node exits unexpectedly"); };
   for (uint64_t id = 1; id <= nodes; ++id) {
     nodes_[id] = std::make_unique<SimNode>(
         scheduler_, network_, settings_of_large_node(id, declared_size_factor), seed + id, watch_);
