@@ -35,5 +35,5 @@ mr_test(backup_test
   DEPS mr_backup mr_storage_testing mr_env_sim Boost::json)
 mr_test(backup_steps_test
   SOURCES balance_wait_test.cc restore_obstacles_test.cc
-          feed_reader_test.cc parallel_test.cc
+          feed_reader_test.cc parallel_test.cc source_check_test.cc
   DEPS mr_backup mr_env_posix)

@@ -364,12 +364,15 @@ Status Restorer::check() {
   began_ms_ = clock.now_ms();
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
-  } else if (options_.share.count > 1) {
-    MR_RETURN_IF_ERROR(summarize(files_of_share()));
   } else if (!options_.is_checked || archive_.files.empty()) {
-    const auto read = check_source(env_, *options_.source, options_.progress, key_counter());
+    const size_t first = first_file_of(options_.share.number);
+    const auto read =
+        check_run_of_files(env_, *options_.source, first, first_file_of(options_.share.number + 1),
+                           options_.progress, key_counter());
     if (!read) return read.status();
-    for (size_t i = 0; i < read->size(); ++i) summaries_[archive_.files[i].name] = (*read)[i];
+    for (size_t i = 0; i < read->size(); ++i) {
+      summaries_[archive_.files[first + i].name] = (*read)[i];
+    }
   }
   origin_ = options_.source->origin();
   kv::Revision highest;

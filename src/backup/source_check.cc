@@ -34,29 +34,45 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
   return summaries;
 }
 
-Result<std::vector<StateSummary>> check_source(env::Environment& env, Source& source,
-                                               const Progress& progress,
-                                               const RowObserver& on_row) {
+Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Source& source,
+                                                     size_t first, size_t end,
+                                                     const Progress& progress,
+                                                     const RowObserver& on_row) {
   const Archive& archive = source.archive();
   const Result<registry::RegistryView> registry = source.read_registry();
   if (!registry) return registry.status();
+  const bool is_last = end == archive.files.size();
+  const std::vector<ArchiveFile> files(
+      archive.files.begin() + static_cast<ptrdiff_t>(first),
+      archive.files.begin() + static_cast<ptrdiff_t>(is_last ? end : end + 1));
+  const RowObserver on_own_row = [&](const ArchiveFile& file, const kv::Record& row) {
+    if (on_row && (is_last || &file != &files.back())) on_row(file, row);
+  };
   Result<std::vector<StateSummary>> summaries =
-      check_files(env, source, archive.files, progress, on_row);
+      check_files(env, source, files, progress, on_own_row);
   if (!summaries) return summaries;
   bool has_hole = false;
   std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
-  if (registry->ranges().size() > 0) next_key = "";
-  for (size_t i = 0; i < archive.files.size(); ++i) {
-    if (!archive.files[i].name.starts_with("range-")) continue;
+  if (first == 0 && registry->ranges().size() > 0) next_key = "";
+  if (first > 0 && !files.empty()) next_key = summaries->front().descriptor.start;
+  for (size_t i = 0; i < files.size(); ++i) {
+    if (!files[i].name.starts_with("range-")) continue;
     const kv::RangeDescriptor& borders = (*summaries)[i].descriptor;
     has_hole |= next_key != borders.start;
     next_key = borders.end.empty() ? std::nullopt : std::optional(borders.end);
   }
-  if ((has_hole || next_key) && archive.missing.empty()) {
+  if ((has_hole || (is_last && next_key)) && archive.missing.empty()) {
     return Status(StatusCode::kCorruption,
                   source.describe() + ": the ranges do not cover the keyspace");
   }
+  summaries->resize(end - first);
   return summaries;
+}
+
+Result<std::vector<StateSummary>> check_source(env::Environment& env, Source& source,
+                                               const Progress& progress,
+                                               const RowObserver& on_row) {
+  return check_run_of_files(env, source, 0, source.archive().files.size(), progress, on_row);
 }
 
 }  // namespace multiraft::backup

@@ -18,6 +18,13 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
                                               const Progress& progress,
                                               const RowObserver& on_row = nullptr);
 
+/// Like check_source(), but reads only the files from `first` up to `end`, and returns their
+/// summaries. It also reads the next file, so that a hole between two such runs is found.
+Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Source& source,
+                                                     size_t first, size_t end,
+                                                     const Progress& progress,
+                                                     const RowObserver& on_row);
+
 /// Reads all of a backup, and checks that its files belong together: it has a registry, its ranges
 /// cover the keyspace unless it is partial, and nothing is damaged. Returns a summary for each file
 /// of the archive; that of the registry is empty. `progress` may be null.
