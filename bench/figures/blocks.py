@@ -4,6 +4,7 @@ These texts draw no conclusions, because the next recording could make them fals
 """
 
 import math
+from collections.abc import Callable
 
 from recording import Recording, duration, paragraph, rounded, table
 
@@ -23,18 +24,33 @@ def ratios(run: Recording, title: str, case: str) -> list[str]:
     return [title, *(run.text(case, figure) for figure in RATE_AND_CPU)]
 
 
+def headline(result: Callable[[str], Recording]) -> list[str]:
+    """The table of the README, which has figures of several benchmarks."""
+    def against_etcd(operation: str) -> str:
+        ratio = result("http").text(f"{operation}, spread, 64 connections / {ETCD}", "rate_ratio")
+        return f"{ratio} times the rate of etcd"
+
+    def in_cpu(workload: str) -> str:
+        ratio = result("ycsb").text(f"{workload} / {POSTGRES}", "cpu_ratio")
+        return f"{ratio} times the CPU time of PostgreSQL"
+
+    def in_zones(case: str) -> str:
+        rates = (result("zones").value(case, "rate", each) for each in ("multiraft", POSTGRES))
+        return "{} per second, against {} in PostgreSQL".format(*map(rounded, rates))
+
+    return [table(["workload", "result"], [
+        ["writes to one range", against_etcd("put")],
+        ["linearizable reads of one range", against_etcd("get")],
+        ["equal numbers of reads and writes in 16 ranges", in_cpu("A")],
+        ["transactions across ranges", in_cpu("transfer")],
+        ["transfers among ten shared keys, with zones 10 ms apart",
+         in_zones("transfers among ten accounts")]])]
+
+
 def http(run: Recording) -> list[str]:
     return [table(["request", "rate", "CPU time"], [
         ratios(run, operation.upper(), f"{operation}, spread, 64 connections / {ETCD}")
         for operation in ("put", "get")])]
-
-
-def http_summary(run: Recording) -> list[str]:
-    put, get = (run.text(f"{operation}, spread, 64 connections / {ETCD}", "rate_ratio")
-                for operation in ("put", "get"))
-    return [paragraph(f"""With one Raft group, TLS, a user and a continuous backup, three nodes that
-        share a machine with their clients serve {put} times as many PUTs and {get} times as many
-        linearizable GETs as etcd 3.5 does with TLS and a user.""")]
 
 
 def etcd(run: Recording) -> list[str]:
@@ -71,14 +87,6 @@ def ycsb(run: Recording) -> list[str]:
     return [table(["workload", POSTGRES, ETCD], [
         [title, *(cost(run, f"{name} / {peer}", "cpu_ratio") for peer in (POSTGRES, ETCD))]
         for name, title in workloads.items()])]
-
-
-def ycsb_summary(run: Recording) -> list[str]:
-    mixed, reads, transfer = (run.text(f"{name} / {POSTGRES}", "cpu_ratio")
-                              for name in ("A", "C", "transfer"))
-    return [paragraph(f"""Against PostgreSQL with TLS, synchronous standbys and a log archive, the
-        sharded keyspace needs {mixed} times the CPU time for half writes, {reads} times for reads,
-        and {transfer} times for a transaction across ranges.""")]
 
 
 def round_trips(run: Recording) -> list[str]:
@@ -160,11 +168,6 @@ def ranges(run: Recording) -> list[str]:
                 ratios(run, "GET over 64 ranges, against one group", "get, 64 ranges / one group"),
                 ratios(run, "PUT at a node without the range, against one at the leader",
                        "put, 255 connections, forwarded / at the leader")])]
-
-
-def ranges_summary(run: Recording) -> list[str]:
-    return [paragraph(f"""With 64 groups on the same cores, the PUT rate is
-        {run.text("put, 64 ranges / one group", "rate_ratio")} times that of one group.""")]
 
 
 def idempotency(run: Recording) -> list[str]:
@@ -275,12 +278,6 @@ def groups(run: Recording) -> list[str]:
             paragraph(f"""An idle group takes {run.text("per idle group", "kib_per_replica")} KiB
                 per replica. With {idle:,} idle groups, all nodes together use
                 {rounded(run.value(f"{idle} idle groups", "cpu_microcores") / 1e4)}% of a core.""")]
-
-
-def groups_summary(run: Recording) -> list[str]:
-    _, some, _ = run.options["failover"]
-    return [paragraph(f"""After `kill -9` of a node with {some:,} groups, 99% of those that it led
-        accept a write within {duration(run.value(f"kill, {some} groups", "p99_ms"))}.""")]
 
 
 def split(run: Recording) -> list[str]:

@@ -107,6 +107,13 @@ def test_WrongMarkers_AreRefused(root, page, message):
         page_of(root)
 
 
+@pytest.mark.parametrize("options", [{"rounds": 2}, {"rounds": 3, "quick": True}])
+def test_ShortRun_IsRefused(options):
+    Recording("run", "", "", "", 1, {"rounds": 3, "quick": False}, []).require_full_run()
+    with pytest.raises(Refusal, match="not a full run"):
+        Recording("run", "", "", "", 1, options, []).require_full_run()
+
+
 def test_Figures_HaveTwoSignificantDigits():
     values = [0, 0.0312, 0.996, 2, 9.96, 576, 154_321, -0.25]
     assert list(map(rounded, values)) == ["0", "0.031", "1.0", "2.0", "10", "580", "150,000",

@@ -8,6 +8,7 @@ import textwrap
 from typing import Any
 
 COLUMNS = 100
+ROUNDS_MIN = 3
 
 
 class Refusal(Exception):
@@ -30,12 +31,17 @@ class Recording:
     def read(path: pathlib.Path) -> "Recording":
         try:
             return Recording(**json.loads(path.read_text()))
-        except (ValueError, TypeError) as error:
+        except (OSError, ValueError, TypeError) as error:
             raise Refusal(f"cannot read {path}: {error}; record it again") from None
 
     def write(self, path: pathlib.Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(json.dumps(dataclasses.asdict(self), indent=1) + "\n")
+
+    def require_full_run(self) -> None:
+        if self.options.get("quick") or self.options.get("rounds", 0) < ROUNDS_MIN:
+            raise Refusal(f"`{self.command}` is not a full run of at least {ROUNDS_MIN} rounds; "
+                          "correct its command in bench/figures/catalog.py")
 
     def value(self, case: str, figure: str, system: str = "multiraft") -> float:
         for row in self.rows:
