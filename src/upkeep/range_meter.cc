@@ -101,6 +101,19 @@ Traffic RangeMeter::peek(GroupId range) const {
   return {.writes = traffic.writes, .reads = traffic.reads, .bytes = traffic.bytes};
 }
 
+absl::flat_hash_map<GroupId, Traffic> RangeMeter::peek_used() const {
+  absl::flat_hash_map<GroupId, Traffic> used;
+  for (Shard& shard : shards_) {
+    const MutexLock lock(shard.mutex);
+    for (const auto& [range, entry] : shard.ranges) {
+      const Traffic& traffic = entry.traffic;
+      if (traffic.reads + traffic.writes == 0) continue;
+      used[range] = {.writes = traffic.writes, .reads = traffic.reads, .bytes = traffic.bytes};
+    }
+  }
+  return used;
+}
+
 void RangeMeter::set_sampling(GroupId range, bool on) {
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);

@@ -46,6 +46,8 @@ class RangeMeter {
   Traffic take(GroupId range);
   /// The counts that take() would return, without the samples.
   Traffic peek(GroupId range) const;
+  /// The same for all ranges that have been read or written.
+  absl::flat_hash_map<GroupId, Traffic> peek_used() const;
   void set_sampling(GroupId range, bool on);
 
   /// See cluster::RangeStats::is_full.

@@ -98,8 +98,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   struct Range {
     env::MonotonicTime visited_at;
     uint64_t listed_version = 0;
-    uint64_t listed_in_round = 0;
-    bool is_quiet = false;  ///< At its last visit; a range that is too large is not.
+    bool has_new_boundaries = true;  ///< Since the last round.
+    bool is_quiet = false;           ///< At its last visit; a range that is too large is not.
     uint64_t version = 0;
     /// Null unless this node leads the range. Shared with a split in progress.
     std::shared_ptr<SplitPolicy> policy = nullptr;
@@ -133,28 +133,34 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     MR_ASSERT_MSG(visits_ == 0, "a range could be dropped during its visit");
     MR_ASSERT(waiting_.empty());
     const env::MonotonicTime now = clock_.now();
-    const std::vector<ListedRange> listed = options_.ranges();
+    follow_ranges(now);
     slowdown_ = static_cast<int64_t>(
-        std::min(1 + listed.size() / options_.ranges_per_slowdown, kSlowdownMax));
+        std::min(1 + ranges_.size() / options_.ranges_per_slowdown, kSlowdownMax));
     limits_.bytes_max = range_bytes_max_for(options_.limits.bytes_max, options_.count_ranges());
-    ++round_;
     has_seen_writes_ = false;
-    for (const auto& [id, version] : listed) {
-      const auto [at, is_new] = ranges_.try_emplace(id, Range{now + -options_.interval_ns});
-      Range& range = at->second;
-      range.listed_in_round = round_;
-      const bool has_changed = std::exchange(range.listed_version, version) != version;
-      const Traffic traffic = meter_.peek(id);
+    const absl::flat_hash_map<GroupId, Traffic> used = meter_.peek_used();
+    for (auto& [id, range] : ranges_) {
+      const auto found = used.find(id);
+      const Traffic traffic = found == used.end() ? Traffic() : found->second;
       has_seen_writes_ |= traffic.writes > 0;
-      if (is_new || has_changed || is_due(id, range, traffic, now)) waiting_.push_back(id);
+      if (std::exchange(range.has_new_boundaries, false) || is_due(id, range, traffic, now)) {
+        waiting_.push_back(id);
+      }
     }
-    absl::erase_if(ranges_, [this](const auto& entry) {
-      if (entry.second.listed_in_round == round_) return false;
-      stats_.erase(entry.first);
-      meter_.forget(entry.first);
-      return true;
-    });
+    // A simulation must visit them in the same order every time.
+    std::ranges::sort(waiting_);
     visit_next();
+  }
+  void follow_ranges(env::MonotonicTime now) {
+    for (const auto& [id, version, is_here] : options_.changed_ranges()) {
+      if (is_here) {
+        Range& range = ranges_.try_emplace(id, Range{now + -options_.interval_ns}).first->second;
+        range.has_new_boundaries |= std::exchange(range.listed_version, version) != version;
+      } else if (ranges_.erase(id) > 0) {
+        stats_.erase(id);
+        meter_.forget(id);
+      }
+    }
   }
   bool is_due(GroupId id, const Range& range, const Traffic& traffic,
               env::MonotonicTime now) const {
@@ -329,10 +335,9 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   bool stopped_ = false;
   env::TimerId timer_ = 0;
   absl::flat_hash_map<GroupId, Range> ranges_;  ///< They come and go only between two rounds.
-  uint64_t round_ = 0;
-  int64_t slowdown_ = 1;          ///< The factor for the intervals of quiet ranges.
-  bool has_seen_writes_ = false;  ///< In this round.
-  std::vector<GroupId> large_;    ///< Ranges that wait to be split together.
+  int64_t slowdown_ = 1;                        ///< The factor for the intervals of quiet ranges.
+  bool has_seen_writes_ = false;                ///< In this round.
+  std::vector<GroupId> large_;                  ///< Ranges that wait to be split together.
   env::MonotonicTime gathering_since_;
   std::deque<GroupId> waiting_;
   size_t visits_ = 0;

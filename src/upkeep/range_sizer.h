@@ -19,6 +19,7 @@ namespace multiraft::upkeep {
 struct ListedRange {
   GroupId id;
   uint64_t version = 0;  ///< Of its boundaries.
+  bool is_here = true;   ///< False if this node has no replica of it, or not any more.
 };
 
 /// Except for `entity_of` and `thread_busy_ns`, the functions are called on executor 0 of the host,
@@ -32,8 +33,8 @@ struct RangeSizerOptions {
   /// For so many ranges each, the node adds one interval to the pause between two visits of a quiet
   /// range, and its splits by size wait longer for each other.
   size_t ranges_per_slowdown = 250;
-  /// The ranges that have a replica on this node.
-  std::function<std::vector<ListedRange>()> ranges;
+  /// The ranges that may have changed since the previous call; at the first call, all of them.
+  std::function<std::vector<ListedRange>()> changed_ranges;
   /// The number of ranges in the cluster, with which the default of `limits` grows.
   std::function<size_t()> count_ranges = [] { return size_t{0}; };
   std::function<void(GroupId range, SplitOrder order, Callback<void(Status)> done)> split;

@@ -42,7 +42,7 @@ class RangeSizerTest : public ::testing::Test {
     options.history_bytes_max = 40'000;
     options.kept_history = [this](GroupId) { return kept_; };
     options.ranges_per_slowdown = ranges_per_slowdown_;
-    options.ranges = [this] { return ranges_; };
+    options.changed_ranges = [this] { return ranges_; };
     options.split = [this](GroupId range, SplitOrder order, Callback<void(Status)> done) {
       EXPECT_LT(range.value - kFirstRangeGroup.value, ranges_.size());
       split_times_.insert(hosts_.now());

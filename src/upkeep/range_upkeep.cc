@@ -21,7 +21,8 @@ void RangeUpkeep::start(RangeSizerOptions options, host::NodeHost& host,
     const placement::Rule& rule = view->rule_set().governing(key, std::string(key) + '\0');
     return EntityRule{rule.delimiter, rule.depth};
   };
-  options.ranges = std::bind_front(&RangeUpkeep::ranges_on, this, options.node);
+  listed_view_ = std::make_shared<const registry::RegistryView>();
+  options.changed_ranges = std::bind_front(&RangeUpkeep::changed_ranges, this, options.node);
   options.count_ranges = [this] { return controller_->view()->ranges().size(); };
   options.split = std::bind_front(&RangeUpkeep::split, this);
   options.has_spare_node = [this](GroupId range) {
@@ -51,13 +52,14 @@ void RangeUpkeep::start(RangeSizerOptions options, host::NodeHost& host,
                                         controller.range_stats());
 }
 
-std::vector<ListedRange> RangeUpkeep::ranges_on(NodeId node) const {
+std::vector<ListedRange> RangeUpkeep::changed_ranges(NodeId node) {
   std::vector<ListedRange> ranges;
-  const auto view = controller_->view();
-  if (view->range_count_of(node) == 0) return ranges;
-  view->ranges().for_each([&](const registry::RangeEntry& range) {
-    const registry::GroupRecord* record = view->group(range.group);
-    if (record && record->member_on(node)) ranges.push_back({range.group, range.version});
+  const auto before = std::exchange(listed_view_, controller_->view());
+  registry::RegistryView::for_each_change(*before, *listed_view_, [&](GroupId id) {
+    const registry::GroupRecord* record = listed_view_->group(id);
+    const bool is_here =
+        record && record->range && !record->is_reserved() && record->member_on(node) != nullptr;
+    ranges.push_back({id, is_here ? record->range->version : 0, is_here});
   });
   return ranges;
 }

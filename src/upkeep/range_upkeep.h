@@ -14,6 +14,10 @@ namespace multiraft::cluster {
 class Controller;
 }
 
+namespace multiraft::registry {
+class RegistryView;
+}
+
 namespace multiraft::upkeep {
 
 /// About the ranges that this node leads.
@@ -43,13 +47,14 @@ class RangeUpkeep {
   RangeMetrics metrics() const;
 
  private:
-  std::vector<ListedRange> ranges_on(NodeId node) const;
+  std::vector<ListedRange> changed_ranges(NodeId node);
   void split(GroupId range, SplitOrder order, Callback<void(Status)> done);
 
   env::Environment& env_;
   RangeMeter meter_;
   host::NodeHost* host_ = nullptr;
   cluster::Controller* controller_ = nullptr;
+  std::shared_ptr<const registry::RegistryView> listed_view_;  ///< What the sizer has been told.
   Counter splits_by_size_;
   Counter splits_by_load_;
   std::unique_ptr<RangeSizer> sizer_;

@@ -1,5 +1,7 @@
 #include "cluster/replication/progress_tracker.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -31,12 +33,23 @@ nodes::CopyState state_at_leader(const host::ReplicaProgress& leader,
 
 bool ProgressTracker::update(const host::ProgressChanges& changes, env::MonotonicTime now) {
   bool changed = !changes.removed.empty();
-  for (const GroupId group : changes.removed) replicas_.erase(group);
+  for (const GroupId group : changes.removed) {
+    replicas_.erase(group);
+    unwell_.erase(group);
+    set_lineup(group, {});
+  }
   for (const host::ReplicaProgress& replica : changes.replicas) {
     const auto [entry, is_new] = replicas_.try_emplace(replica.group);
     Verdict verdict = assess(replica, now, entry->second);
     excuse(replica, is_new, now, entry->second, verdict);
-    changed = changed || is_new || verdict != entry->second.verdict;
+    if (!is_new && verdict == entry->second.verdict) continue;
+    changed = true;
+    if (verdict.has_leader && verdict.caught_up && !verdict.stopped) {
+      unwell_.erase(replica.group);
+    } else {
+      unwell_.insert(replica.group);
+    }
+    set_lineup(replica.group, verdict.copies);
     entry->second.verdict = std::move(verdict);
   }
   has_started_ = true;
@@ -97,16 +110,28 @@ ProgressTracker::Verdict ProgressTracker::assess(const host::ReplicaProgress& re
   return verdict;
 }
 
+void ProgressTracker::set_lineup(GroupId group, const std::vector<nodes::Copy>& copies) {
+  if (const auto led = led_.find(group); led != led_.end()) {
+    if (--led->second->second == 0) lineups_.erase(led->second);
+    led_.erase(led);
+  }
+  if (copies.empty()) return;
+  const auto lineup = lineups_.try_emplace(copies).first;
+  ++lineup->second;
+  led_.emplace(group, lineup);
+}
+
 nodes::ReplicationReport ProgressTracker::report() const {
   nodes::ReplicationReport result;
-  std::map<std::vector<nodes::Copy>, uint32_t> indexes;
-  for (const auto& [group, tracked] : replicas_) {
-    const Verdict& verdict = tracked.verdict;
-    if (!verdict.caught_up) result.behind.push_back(group);
-    if (verdict.copies.empty()) continue;
+  for (const GroupId group : unwell_) {
+    if (!replicas_.at(group).verdict.caught_up) result.behind.push_back(group);
+  }
+  absl::flat_hash_map<const Lineups::value_type*, uint32_t> indexes;
+  result.led.reserve(led_.size());
+  for (const auto& [group, lineup] : led_) {
     const auto [index, is_new] =
-        indexes.try_emplace(verdict.copies, static_cast<uint32_t>(result.lineups.size()));
-    if (is_new) result.lineups.push_back({verdict.copies});
+        indexes.try_emplace(&*lineup, static_cast<uint32_t>(result.lineups.size()));
+    if (is_new) result.lineups.push_back({lineup->first});
     result.led.push_back({group, index->second});
   }
   return result;
@@ -114,15 +139,15 @@ nodes::ReplicationReport ProgressTracker::report() const {
 
 std::vector<GroupId> ProgressTracker::leaderless() const {
   std::vector<GroupId> groups;
-  for (const auto& [group, tracked] : replicas_) {
-    if (!tracked.verdict.has_leader) groups.push_back(group);
+  for (const GroupId group : unwell_) {
+    if (!replicas_.at(group).verdict.has_leader) groups.push_back(group);
   }
   return groups;
 }
 
 uint64_t ProgressTracker::stopped() const {
   return static_cast<uint64_t>(std::ranges::count_if(
-      replicas_, [](const auto& entry) { return entry.second.verdict.stopped; }));
+      unwell_, [this](GroupId group) { return replicas_.at(group).verdict.stopped; }));
 }
 
 }  // namespace multiraft::cluster

@@ -1,6 +1,9 @@
 #pragma once
 // Decides which replicas have caught up, from the progress that this node's host reports.
 
+#include <absl/container/btree_map.h>
+#include <absl/container/btree_set.h>
+
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -50,6 +53,11 @@ class ProgressTracker {
     Verdict verdict;
   };
 
+  /// The number of led groups with each lineup.
+  using Lineups = std::map<std::vector<nodes::Copy>, size_t>;
+
+  /// `copies` is empty unless this node leads the group.
+  void set_lineup(GroupId group, const std::vector<nodes::Copy>& copies);
   static Verdict assess(const host::ReplicaProgress& replica, env::MonotonicTime now,
                         Tracked& tracked);
   /// Hides what an election explains.
@@ -57,6 +65,10 @@ class ProgressTracker {
               Tracked& tracked, Verdict& verdict) const;
 
   std::map<GroupId, Tracked> replicas_;
+  // These follow from the verdicts, so that a report need not visit each of them.
+  absl::btree_set<GroupId> unwell_;
+  Lineups lineups_;
+  absl::btree_map<GroupId, Lineups::iterator> led_;
   bool has_started_ = false;
 };
 
