@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/feature.h"
+#include "base/small_limits.h"
 #include "base/upgrade_advice.h"
 
 namespace multiraft::cluster {
@@ -55,6 +56,32 @@ void NodeContext::confirm_leader(GroupId group, Callback<void(host::ReadPermit)>
 
 void NodeContext::replica_status(GroupId group, Callback<void(Result<host::ReplicaStatus>)> done) {
   host.status(group, executor, guard_posted(std::move(done)));
+}
+
+namespace {
+
+constexpr size_t kReplicasPerHeartbeat = 512;
+
+void visit_from(NodeContext& context, std::vector<host::ReplicaStatus> all, size_t next,
+                NodeContext::ReplicaVisit visit, Task done) {
+  const size_t end =
+      std::min(all.size(), next + limit_of("replicas visited at once", kReplicasPerHeartbeat, 8));
+  for (; next < end; ++next) visit(all[next]);
+  if (end == all.size()) return done();
+  context.after(context.timing.heartbeat_ns,
+                [&context, all = std::move(all), end, visit = std::move(visit),
+                 done = std::move(done)]() mutable {
+                  visit_from(context, std::move(all), end, std::move(visit), std::move(done));
+                });
+}
+
+}  // namespace
+
+void NodeContext::visit_replicas(ReplicaVisit visit, Task done) {
+  list_replicas([this, visit = std::move(visit),
+                 done = std::move(done)](std::vector<host::ReplicaStatus> all) mutable {
+    visit_from(*this, std::move(all), 0, std::move(visit), std::move(done));
+  });
 }
 
 void NodeContext::list_replicas(Callback<void(std::vector<host::ReplicaStatus>)> done) {

@@ -3,6 +3,7 @@
 // worker.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -106,6 +107,10 @@ class NodeContext {
   void confirm_leader(GroupId group, Callback<void(host::ReadPermit)> done);
   void replica_status(GroupId group, Callback<void(Result<host::ReplicaStatus>)> done);
   void list_replicas(Callback<void(std::vector<host::ReplicaStatus>)> done);
+  using ReplicaVisit = std::function<void(const host::ReplicaStatus&)>;
+  /// Lists the replicas, and visits a few hundred per heartbeat interval, so that the work that
+  /// `visit` starts cannot flood the workers. A status may therefore be outdated.
+  void visit_replicas(ReplicaVisit visit, Task done);
   /// `founders` are the voters that a new group begins with. Without any, the replica joins an
   /// existing group and waits for a snapshot. The log of founders starts at `floor`, unless it is
   /// 0.

@@ -62,24 +62,23 @@ void LeadershipDrain::look() {
     looking_ = false;
     return;
   }
-  context_.list_replicas(
-      [this](const std::vector<host::ReplicaStatus>& all) { transfer_leadership_away(all); });
+  const auto left = std::make_shared<size_t>(0);
+  context_.visit_replicas(
+      [this, left](const host::ReplicaStatus& status) { *left += hand_over(status) ? 1 : 0; },
+      [this, left] {
+        if (*left == 0) report(context_.self);
+        context_.after(*left > 0 ? context_.timing.heartbeat_ns : context_.timing.election_ns,
+                       [this] { look(); });
+      });
 }
 
-void LeadershipDrain::transfer_leadership_away(const std::vector<host::ReplicaStatus>& replicas) {
-  const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  size_t left = 0;
-  for (const host::ReplicaStatus& status : replicas) {
-    if (status.raft.soft_state.role != raft::Role::kLeader) continue;
-    const Successor successor = successor_of(status, *view);
-    if (!successor.exists) continue;  // Nobody else could lead the group.
-    ++left;
-    if (status.raft.transfer_target != raft::kNoReplica) continue;
-    if (successor.best) context_.host.transfer_leadership(status.group, successor.best);
+bool LeadershipDrain::hand_over(const host::ReplicaStatus& status) {
+  if (status.raft.soft_state.role != raft::Role::kLeader) return false;
+  const Successor successor = successor_of(status, *context_.view());
+  if (draining_ && successor.best && status.raft.transfer_target == raft::kNoReplica) {
+    context_.host.transfer_leadership(status.group, successor.best);
   }
-  if (left == 0) report(context_.self);
-  context_.after(left > 0 ? context_.timing.heartbeat_ns : context_.timing.election_ns,
-                 [this] { look(); });
+  return successor.exists;
 }
 
 void LeadershipDrain::watch_others() {

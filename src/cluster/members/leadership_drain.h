@@ -20,7 +20,8 @@ class LeadershipDrain {
 
  private:
   void look();
-  void transfer_leadership_away(const std::vector<host::ReplicaStatus>& replicas);
+  /// False if this node does not lead the group, or nobody else could.
+  bool hand_over(const host::ReplicaStatus& status);
   void report(NodeId node);
   void watch_others();
 

@@ -131,13 +131,12 @@ void RangeDivider::start() {
 }
 
 void RangeDivider::look_at_all() {
-  start();
-  context_.list_replicas([this](const std::vector<host::ReplicaStatus>& all) {
-    for (const host::ReplicaStatus& each : all) {
-      const bool leads = each.raft.soft_state.role == raft::Role::kLeader;
-      if (leads && is_range_group(each.group)) glance(each.group);
-    }
-  });
+  context_.visit_replicas(
+      [this](const host::ReplicaStatus& each) {
+        const bool leads = each.raft.soft_state.role == raft::Role::kLeader;
+        if (leads && is_range_group(each.group)) glance(each.group);
+      },
+      [this] { start(); });
 }
 
 void RangeDivider::glance(GroupId range) {

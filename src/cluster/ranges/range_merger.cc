@@ -82,13 +82,14 @@ void RangeMerger::step(GroupId range, const MergeDuty& duty, const RangeFacts& f
 /// lost its link to the registry's leader, a member that still has one continues the merge.
 void RangeMerger::watch_registry_link() {
   context_.after(kLinkCheckInterval * context_.timing.election_ns, [this] {
-    watch_registry_link();
-    if (context_.registry_state.leader) return;
-    context_.list_replicas([this](const std::vector<host::ReplicaStatus>& all) {
-      for (const host::ReplicaStatus& each : all) {
-        if (is_range_group(each.group)) hand_over_merge_of(each.group);
-      }
-    });
+    if (context_.registry_state.leader) return watch_registry_link();
+    context_.visit_replicas(
+        [this](const host::ReplicaStatus& each) {
+          if (is_range_group(each.group) && !context_.registry_state.leader) {
+            hand_over_merge_of(each.group);
+          }
+        },
+        [this] { watch_registry_link(); });
   });
 }
 
