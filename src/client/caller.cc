@@ -217,8 +217,14 @@ void Caller::ask(const Destination& to) {
   const bool has_other_way =
       redirected_ || asked_in_round_ + 1 < address_count() || is_safe_at_any_time();
   if (is_repeatable_ && has_other_way) {
-    hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes,
-                        is_long_work(request_), !redirected_ && order_.has_stalled(preferred_)});
+    // A second copy of work in thousands of ranges would slow down the first one.
+    const int64_t extra_ns = request_.extra_timeout_ms * env::kMillisecond;
+    hedge_timer_.watch({.attempt = attempt,
+                        .earlier_hedges = hedges_,
+                        .is_heavy = sink_ || request_.body.size() > kHeavyBodyBytes || extra_ns > 0,
+                        .is_long = is_long_work(request_) || extra_ns > 0,
+                        .has_stalled = !redirected_ && order_.has_stalled(preferred_),
+                        .extra_ns = extra_ns});
   }
 }
 

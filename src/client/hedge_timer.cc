@@ -59,6 +59,7 @@ policy::Silence HedgeTimer::silence() {
 env::MonotonicTime HedgeTimer::trusted_until(env::MonotonicTime silent_since) {
   policy::Silence at_ready_node = silence();
   at_ready_node.is_ready = true;
+  at_ready_node.timeout_ns += subject_.extra_ns;
   return silent_since + policy::hedge_after_ns(at_ready_node);
 }
 

@@ -21,6 +21,7 @@ class HedgeTimer {
     bool is_heavy = false;        ///< A second copy is costly, as of an upload or a backup.
     bool is_long = false;         ///< A healthy node may need any time for it.
     bool has_stalled = false;     ///< As in NodeMemory.
+    int64_t extra_ns = 0;         ///< Request::extra_timeout_ms.
   };
 
   /// The argument of `on_due` is true if the address is down. If `on_due` returns false, the timer

@@ -82,6 +82,20 @@ TEST_F(HedgeTest, NodeThatIsReady_GetsNoSecondCopyOfLongWork) {
   EXPECT_EQ(second.connections, 0U);
 }
 
+TEST_F(HedgeTest, RequestWithExtraTime_IsSentOnce_ButLeavesAFrozenNode) {
+  ScriptedServer& first = serve_node("a", {answer(200)}, 100 * env::kSecond);
+  ScriptedServer& second = serve_node("b", {answer(200)});
+  connect_to({"a", "b"}, {}, with_timeout(15));
+  Request request = get();
+  request.extra_timeout_ms = 300'000;
+  EXPECT_EQ(call(request)->endpoint, "a:9090");
+  EXPECT_EQ(second.connections, 0U);
+
+  first.is_frozen = true;
+  EXPECT_EQ(call(request)->endpoint, "b:9090");
+  EXPECT_LT(last_call_ms_, 15'000);
+}
+
 TEST_F(HedgeTest, DeadConnectionToAReadyNode_IsLeftAfterAThirdOfTheTimeout) {
   serve_node("a", {ScriptedServer::kSilence});
   serve_node("b", {answer(200)});
