@@ -2,6 +2,7 @@
 // that merge needs all members, and a placement rule forbids it.
 
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "keyspace/range_caller.h"
@@ -22,6 +23,9 @@ class LogSearch : public std::enable_shared_from_this<LogSearch> {
     const kv::WallTime now = wall_time_of(scope_.ranges.clock);
     while (prefixes_.empty() && checked_ < keys_.size()) {
       prefixes_ = kv::prefixes_divided_by(keys_[checked_++], now);
+      // A search may cross many empty ranges, and neighbouring keys share their prefixes.
+      std::erase_if(prefixes_,
+                    [this](std::string_view each) { return !seen_.insert(each).second; });
     }
     if (prefixes_.empty() || scope_.has_ended() || scope_.ranges.is_stopped()) {
       return done_(std::nullopt);
@@ -52,6 +56,7 @@ class LogSearch : public std::enable_shared_from_this<LogSearch> {
   size_t checked_ = 0;
   /// Of the last key that is being checked. They may be the prefixes of logs.
   std::vector<std::string_view> prefixes_;
+  std::set<std::string_view> seen_;
 };
 
 }  // namespace

@@ -63,6 +63,7 @@ class RangeCaller : public RouterContext {
   /// For each home range, when the first decide step was sent since it last responded.
   std::map<GroupId, env::MonotonicTime> awaited_homes;
   RecentRanges recent;
+  size_t large_sweeps = 0;  ///< Calls of send_span_commands() with many ranges that are running.
 
  private:
   struct Call;

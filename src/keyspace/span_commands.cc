@@ -17,35 +17,64 @@ namespace {
 constexpr size_t kNearbySpanCommands = 256;
 constexpr size_t kSpanCommandsAtOnce = 4'096;
 constexpr int64_t kRoundTripNsPerCommand = 50'000;
+constexpr int64_t kWindowLookNs = 50 * env::kMillisecond;
+constexpr size_t kCommandsGainedPerLook = 32;
+/// A range that fails for a moment must not waste the work in thousands of others.
+constexpr int kAttemptsAmongMany = 3;
 
 class SpanSender : public std::enable_shared_from_this<SpanSender> {
  public:
   SpanSender(RangeCaller& ranges, const Caller& caller, std::vector<SpanCommand> commands,
-             Router::Done<kv::ResultCode> done)
+             Router::Done<kv::ResultCode> done, OnSpanCommand on_send)
       : ranges_(ranges),
         caller_(service::authorized(caller)),
         open_(std::move(commands)),
-        done_(std::move(done)) {
+        done_(std::move(done)),
+        on_send_(std::move(on_send)) {
+    if (is_large_) ++ranges_.large_sweeps;
     caller_.forwarded = false;  // The ranges of a span have no common node to redirect to.
+  }
+
+  void start() {
+    if (is_large_) adapt_window_later();
+    send_open();
+  }
+
+ private:
+  /// Busy nodes have long round trips too. A larger window would then keep more ranges awake, whose
+  /// heartbeats make the nodes busier still. So the window shrinks while this worker is late.
+  void adapt_window_later() {
+    const env::MonotonicTime late_at = ranges_.clock.now() + kWindowLookNs * 3 / 2;
+    ranges_.later(kWindowLookNs, [self = shared_from_this(), late_at] {
+      if (self->open_.empty() || self->ranges_.is_stopped()) return;
+      const size_t wanted = self->ranges_.clock.now() > late_at
+                                ? std::max(self->window_ / 2, kNearbySpanCommands)
+                                : self->window_ + kCommandsGainedPerLook;
+      self->window_ = std::min(wanted, self->window_max_);
+      self->adapt_window_later();
+    });
   }
 
   void send_open() {
     if (std::exchange(is_sending_, true)) return;
     // The window is refilled by halves, so that the commands for one node can share a call.
-    const bool has_room = under_way_ <= window_ / 2;
-    while (has_room && !open_.empty() && under_way_ < window_) {
+    const size_t window = is_large_ ? std::max<size_t>(window_ / ranges_.large_sweeps, 1) : window_;
+    const bool has_room = under_way_ <= window / 2;
+    while (has_room && !open_.empty() && under_way_ < window) {
       SpanCommand command = std::move(open_.back());
       open_.pop_back();
       if (!failure_ || command.is_sent_after_failure) send(std::move(command));
     }
     is_sending_ = false;
     if (under_way_ > 0) return;
+    if (is_large_) --ranges_.large_sweeps;
     done_(std::move(failure_).value_or(Routed<kv::ResultCode>{{kv::ResultCode::kApplied}}));
   }
 
- private:
   void send(SpanCommand command) {
     ++under_way_;
+    ++command.attempts;
+    if (on_send_) on_send_(command.request);
     RangeRequest request = command.request;
     ranges_.call(
         caller_, std::move(request), RangeCaller::Repeat::kAll,
@@ -67,7 +96,9 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
       open_.push_back(std::move(command));
     }
     if (failure_) return;
-    if (!reply.is_ok()) {
+    if (!reply.is_ok() && may_repeat(command, reply.error())) {
+      open_.push_back(std::move(command));
+    } else if (!reply.is_ok()) {
       service::Error error = reply.error();
       // The command may be repeated, so its caller need not know whether it was applied.
       if (error.code == StatusCode::kUnknownOutcome) error.code = StatusCode::kUnavailable;
@@ -77,15 +108,26 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
     }
   }
 
+  bool may_repeat(const SpanCommand& command, const service::Error& error) const {
+    const bool is_temporary =
+        error.code == StatusCode::kUnavailable || error.code == StatusCode::kUnknownOutcome;
+    return is_temporary && is_large_ && command.attempts < kAttemptsAmongMany &&
+           !caller_.account.has_ended();
+  }
+
   RangeCaller& ranges_;
   Caller caller_;
   std::vector<SpanCommand> open_;
   Router::Done<kv::ResultCode> done_;
-  const size_t window_ = limit_of(
+  const OnSpanCommand on_send_;
+  const size_t window_max_ = limit_of(
       "pin commands",
       std::min(kSpanCommandsAtOnce,
                kNearbySpanCommands + static_cast<size_t>(ranges_.peers.time_limit_ns(0, 1) /
                                                          kRoundTripNsPerCommand)));
+  size_t window_ = window_max_;
+  /// Such senders share one window, so that retries of a slow request do not add to the load.
+  const bool is_large_ = open_.size() > kNearbySpanCommands;
   size_t under_way_ = 0;
   bool is_sending_ = false;
   std::optional<Routed<kv::ResultCode>> failure_;
@@ -105,8 +147,11 @@ std::vector<service::ScanQuery> divide_by_ranges(const service::RangeDirectory& 
 }
 
 void send_span_commands(RangeCaller& ranges, const Caller& caller,
-                        std::vector<SpanCommand> commands, Router::Done<kv::ResultCode> done) {
-  std::make_shared<SpanSender>(ranges, caller, std::move(commands), std::move(done))->send_open();
+                        std::vector<SpanCommand> commands, Router::Done<kv::ResultCode> done,
+                        OnSpanCommand on_send) {
+  std::make_shared<SpanSender>(ranges, caller, std::move(commands), std::move(done),
+                               std::move(on_send))
+      ->start();
 }
 
 }  // namespace multiraft::keyspace

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "keyspace/span_commands.h"
-
 namespace multiraft::keyspace {
 
 std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& directory,
@@ -18,7 +16,8 @@ std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& direct
 }
 
 void send_pin_commands(RangeCaller& ranges, const Caller& caller,
-                       std::vector<kv::PinCommand> commands, Router::Done<kv::ResultCode> done) {
+                       std::vector<kv::PinCommand> commands, Router::Done<kv::ResultCode> done,
+                       OnSpanCommand on_send) {
   std::vector<SpanCommand> requests;
   for (kv::PinCommand& command : commands) {
     const bool frees =
@@ -30,7 +29,7 @@ void send_pin_commands(RangeCaller& ranges, const Caller& caller,
                          .span = {std::move(command.pin.start), std::move(command.pin.end)}},
                         frees});
   }
-  send_span_commands(ranges, caller, std::move(requests), std::move(done));
+  send_span_commands(ranges, caller, std::move(requests), std::move(done), std::move(on_send));
 }
 
 void read_pinned(RangeCaller& ranges, const Caller& caller, RangeRequest request,

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "keyspace/range_caller.h"
+#include "keyspace/span_commands.h"
 #include "kv/pins/pin_command.h"
 
 namespace multiraft::keyspace {
@@ -18,7 +19,8 @@ std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& direct
 /// kApplied, or the first other result. After that or an error, which is never kUnknownOutcome, the
 /// remaining commands are sent only if they drop or acknowledge.
 void send_pin_commands(RangeCaller& ranges, const Caller& caller,
-                       std::vector<kv::PinCommand> commands, Router::Done<kv::ResultCode> done);
+                       std::vector<kv::PinCommand> commands, Router::Done<kv::ResultCode> done,
+                       OnSpanCommand on_send = nullptr);
 
 /// Reads what a pin has kept. Any replica that has the pin can serve it, but only a linearizable
 /// read may report that the pin is gone.

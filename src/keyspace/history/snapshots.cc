@@ -114,10 +114,17 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
                  kOpenSnapshotSeconds + ranges_.service.ranges().count() / kRangesPerOpenSecond, 2);
     kv::Pin pin = pin_of(snapshot_.id, time_after(ranges_.clock, static_cast<uint32_t>(seconds)));
     pin.facts = facts_;
-    send_to_span(ranges_, caller_, {PinAction::kAdd, pin},
-                 [self = shared_from_this()](const Routed<kv::ResultCode>& reply) {
-                   if (self->has_succeeded(reply)) self->cut();
-                 });
+    const auto self = shared_from_this();
+    send_pin_commands(
+        ranges_, caller_, for_each_range(ranges_.service.ranges(), {PinAction::kAdd, pin}),
+        [self](const Routed<kv::ResultCode>& reply) {
+          if (self->has_succeeded(reply)) self->cut();
+        },
+        [self](const RangeRequest& sent) {
+          if (!self->pinned_from_ || sent.span.start < *self->pinned_from_) {
+            self->pinned_from_ = sent.span.start;
+          }
+        });
   }
 
  private:
@@ -176,8 +183,10 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
 
   /// The caller does not wait for the drop, which may meet the range that has just failed.
   void fail(service::Error error, service::KeyRange range = {}) {
+    kv::Pin pinned = pin_of(snapshot_.id);
+    pinned.start = pinned_from_.value_or(pinned.start);
     send_to_span(ranges_, Caller::unrestricted(ranges_.accounts->background()),
-                 {PinAction::kDrop, pin_of(snapshot_.id)}, [](const Routed<kv::ResultCode>&) {});
+                 {PinAction::kDrop, pinned}, [](const Routed<kv::ResultCode>&) {});
     done_({{std::move(error)}, std::move(range)});
   }
 
@@ -189,6 +198,7 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   Router::Done<Snapshot> done_;
   Retry retry_;
   std::shared_ptr<CutPlan> plan_;
+  std::optional<std::string> pinned_from_;  ///< The ranges before this key have got no pin.
 };
 
 Router::Done<kv::ResultCode> as_snapshot_result(Router::Done<service::Done> done) {
