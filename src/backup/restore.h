@@ -235,6 +235,7 @@ class Restorer {
   std::optional<NodeClients> nodes_;
   std::optional<KeyLoader> loader_;
   size_t parallel_ = 1;
+  size_t parallel_steps_ = 1;  ///< For splits and revisions, which mostly wait.
 };
 
 }  // namespace multiraft::backup

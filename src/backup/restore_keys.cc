@@ -40,6 +40,7 @@ void Restorer::connect_to_nodes() {
   parallel_ = options_.parallel != 0
                   ? options_.parallel
                   : std::min(kPiecesPerNode * nodes_->live_nodes(), kDefaultPiecesMax);
+  parallel_steps_ = options_.parallel != 0 ? options_.parallel : kDefaultPiecesMax;
 }
 
 Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision floor,
@@ -62,7 +63,7 @@ Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision
   }
   const size_t count = groups.size() + spans.size();
   Meter meter(env_, options_.progress, "raising revisions", "groups and ranges", count);
-  return run_parallel(env_, parallel_, count, [&](size_t i) {
+  return run_parallel(env_, parallel_steps_, count, [&](size_t i) {
     MR_RETURN_IF_ERROR(i < groups.size()
                            ? loader_->raise_group(groups[i], group_marks)
                            : loader_->raise_ranges(spans[i - groups.size()], range_marks));

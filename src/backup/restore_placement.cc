@@ -117,9 +117,10 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
 }
 
 Status Restorer::split_at(std::span<const std::string> keys, uint64_t sticky_seconds) {
-  const size_t at_once = std::min(kBordersAtOnce, (keys.size() + parallel_ - 1) / parallel_);
+  const size_t at_once =
+      std::min(kBordersAtOnce, (keys.size() + parallel_steps_ - 1) / parallel_steps_);
   const auto chunks = keys | std::views::chunk(at_once);
-  return run_parallel(env_, parallel_, chunks.size(), [&](size_t index) -> Status {
+  return run_parallel(env_, parallel_steps_, chunks.size(), [&](size_t index) -> Status {
     NodeClients::Route any_node(*nodes_, NodeId());
     client_api::RetryingClient client(any_node, env_, clients_.patience(kPatienceNs));
     // As in apply(), a run that has been replaced must change nothing.

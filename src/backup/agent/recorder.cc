@@ -116,6 +116,8 @@ client_api::MaybeFailure Recorder::read_feed() {
     if (const auto has_turn = place_.confirm_turn(); !has_turn) return has_turn.status();
     if (is_finishing_) return std::nullopt;
     backup::FeedConsumer& consumer = *this;
+    const uint64_t ranges = backup::count_ranges(*client_);
+    place_.reporter.excuse_work_in_ranges(ranges);
     reader_.emplace(*stream_client_, *client_, place_.env,
                     backup::FeedOptions{.name = place_.identity.name,
                                         .checkpoint_ns = place_.options.every_ns,
@@ -123,7 +125,7 @@ client_api::MaybeFailure Recorder::read_feed() {
                                         .reports_idle = true,
                                         .makes_compact = true,
                                         .has_heartbeats = true,
-                                        .ranges = backup::count_ranges(*client_)},
+                                        .ranges = ranges},
                     consumer);
   }
   client_api::Failure end = reader_->run(chain_.end().position);
@@ -165,8 +167,10 @@ client_api::MaybeFailure Recorder::prepare_feed() {
 }
 
 client_api::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& snapshot) {
+  place_.reporter.excuse_work_in_ranges(backup::count_ranges(*client_));
   client_api::MaybeFailure failure = chain_.has_chain() ? std::nullopt : prepare_feed();
   if (!failure) failure = snapshots_.take({}, snapshot);
+  place_.reporter.excuse_work_in_ranges(0);
   if (failure) return failure;
   if (Status begun = chain_.begin_base(base, snapshot); !begun) return begun;
   publish_end();

@@ -17,6 +17,8 @@ constexpr int64_t kStandbyPollNs = 500 * env::kMillisecond;
 constexpr int64_t kMissedReportsMax = 3;
 /// An idle stream has a heartbeat every ten seconds.
 constexpr int64_t kSilencePatienceNs = 30 * env::kSecond;
+/// Enough for two requests with the time limit of client_api::Call::for_ranges().
+constexpr int64_t kExcuseNsPerRange = 6 * env::kMillisecond;
 constexpr int kPatienceDoublingsMax = 7;
 
 /// Until there is a restore point, the record has only the time of the first report.
@@ -293,7 +295,13 @@ bool Reporter::note_result(Duty duty, const Status& result) {
 /// Agents that are all too slow would otherwise interrupt each other forever.
 void Reporter::restart_patience() {
   const int doublings = std::clamp(turns_without_write_ - 1, 0, kPatienceDoublingsMax);
-  vacates_at_ = clock_.now() + (kSilencePatienceNs << doublings);
+  vacates_at_ = std::max(clock_.now(), excused_until_) + (kSilencePatienceNs << doublings);
+}
+
+void Reporter::excuse_work_in_ranges(uint64_t count) {
+  const MutexLock lock(mutex_);
+  excused_until_ = clock_.now() + static_cast<int64_t>(count) * kExcuseNsPerRange;
+  if (!are_writes_failing_) restart_patience();
 }
 
 void Reporter::note_activity() {
@@ -306,6 +314,7 @@ void Reporter::note_write(const Status& result) {
   const bool were_failing = std::exchange(are_writes_failing_, !result);
   if (result) {
     has_written_ = true;
+    excused_until_ = clock_.now();
     turns_without_write_ = 0;
     restart_patience();
   } else if (!were_failing && turns_without_write_ == 0 && options_.max_age_seconds > 0) {

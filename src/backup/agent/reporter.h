@@ -77,6 +77,9 @@ class Reporter {
   bool note_result(Duty duty, const Status& result);
   /// The stream is alive. This does not count while its writes fail.
   void note_activity();
+  /// A request begins that is silent while it works in so many ranges. The excuse ends with the
+  /// next write, or with a call with 0.
+  void excuse_work_in_ranges(uint64_t count);
   /// The result of a write without which there are no restore points.
   void note_write(const Status& result);
   /// True if the writes fail, or the stream has been silent for long.
@@ -119,6 +122,7 @@ class Reporter {
   bool has_written_ MR_GUARDED_BY(mutex_) = false;
   bool are_writes_failing_ MR_GUARDED_BY(mutex_) = false;
   env::MonotonicTime vacates_at_ MR_GUARDED_BY(mutex_);
+  env::MonotonicTime excused_until_ MR_GUARDED_BY(mutex_){INT64_MIN};
   int turns_without_write_ MR_GUARDED_BY(mutex_) = 0;
 
   // -- Used on the thread.
