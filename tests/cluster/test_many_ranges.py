@@ -13,32 +13,13 @@ from contents import SHARDED, get_json, read_items, read_ranges
 from following import Location, seconds_of
 from harness import STEADY, eventually
 from history import values_of
+from splitting import divide, first_key
 from test_backup import ctl
 from test_backup_faults import one_node
 
 RANGES = int(os.environ.get("MULTIRAFT_RANGES", "300"))
 SECONDS_MAX = 60 + RANGES / 50
 GAP_SECONDS_MAX = 20 + RANGES / 2500
-
-
-def first_key(number):
-    return f"k{number:06}"
-
-
-def divide(node, keys):
-    """A range splits once at a time, so each round halves all ranges."""
-
-    def split(part):
-        body = {"keys": part}
-        eventually(lambda: node.ask("POST", "/v1/ranges/split", body, timeout=120).status == 200,
-                   "the splits", SECONDS_MAX)
-
-    step = 1 << len(keys).bit_length()
-    with ThreadPoolExecutor(32) as pool:
-        while step := step // 2:
-            level = keys[step - 1::2 * step]
-            size = min(60_000 // len(keys[0]), 50, len(level) // 32 + 1)  # A body has 64 KiB.
-            list(pool.map(split, (level[at:at + size] for at in range(0, len(level), size))))
 
 
 def problems(node):

@@ -211,8 +211,8 @@ std::string run_large_drill(const LargeDrill& drill) {
   tenth.ranges /= kSizeRatio;
   LargeFigures small;
   LargeFigures large;
-  std::string violation = run_at_size(tenth, small);
-  if (violation.empty()) violation = run_at_size(drill, large);
+  std::string violation = run_at_size(drill, large);
+  if (violation.empty()) violation = run_at_size(tenth, small);
   if (!violation.empty()) return violation;
   if (large.work_ms_per_point > kSteadyWorkRatioMax * small.work_ms_per_point) {
     return "GROWTH: the work of a restore point grows with the idle ranges";
