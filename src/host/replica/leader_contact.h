@@ -43,8 +43,10 @@ class LeaderContact {
   int64_t starved_ns(LogIndex received) const {
     return gap_ && gap_->received == received ? gap_->until - gap_->since : 0;
   }
-  /// The process was paused: messages processed until `until` may have waited that long.
+  /// The process was paused: messages processed until `until` may have waited that long. A
+  /// pause that is already known has no effect.
   void stood_still(env::MonotonicTime until) {
+    if (until <= ignored_until_) return;
     ignored_until_ = until;
     current_at_ = kNever;
     waiting_for_ = LogIndex();

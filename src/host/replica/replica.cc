@@ -151,9 +151,9 @@ void Replica::step(raft::Message message) {
   }
   if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
       term == core_->term()) {
-    contact_.heard(services_.now(), committed, readable_index());
+    contact().heard(services_.now(), committed, readable_index());
     lag_.announced(services_.now(), committed, readable_index());
-    contact_.note_received(services_.now(), committed, core_->commit_index());
+    contact().note_received(services_.now(), committed, core_->commit_index());
   }
   // Other errors are messages that do not concern this replica, for example from a member that it
   // does not know yet or any more. Raft repeats what matters.
@@ -168,6 +168,7 @@ void Replica::tick() {
   if (services_.disk_low()) cut_log();
   const env::MonotonicTime now = services_.now();
   const bool stalled = this->stalled();
+  contact_.stood_still(services_.paused_until());
   tick_weakness();
   // While the disk hangs its own vote does not become durable, so it could not win. A follower that
   // is far behind could, but would then delay all clients of the group. That holds only while it
@@ -195,9 +196,13 @@ bool Replica::needs_ticks() const {
          busy() || !reads_.empty();
 }
 
-void Replica::stood_still() {
+void Replica::drop_lease() {
   if (lease_) lease_->drop();
-  contact_.stood_still(services_.now() + services_.options().heartbeat_ns);
+}
+
+LeaderContact& Replica::contact() {
+  contact_.stood_still(services_.paused_until());
+  return contact_;
 }
 
 bool Replica::only_voter() const {

@@ -72,9 +72,8 @@ class Replica {
   /// The answer to a write that this replica has forwarded.
   void applied_at_leader(const WriteResult& result);
   void read(ReadMode mode, PendingRead read);
-  /// The worker was paused for a while. Reads by lease need another round first, and messages may
-  /// have been waiting.
-  void stood_still();
+  /// The worker was paused for a while, so reads by lease need another round first.
+  void drop_lease();
   void change_membership(Term term, raft::ConfChange change, Callback<void(Status)> done);
   /// See NodeHost::propose_admin().
   void propose_admin(Term term, PendingWrite write);
@@ -198,6 +197,8 @@ class Replica {
   EngineLane* lane = nullptr;  ///< The lane of its engine; null in some tests.
 
  private:
+  /// Tells it of the worker's last pause first, so that a pause need not visit every replica.
+  LeaderContact& contact();
   struct PendingConfChange {
     LogIndex index;
     Term term;

@@ -250,7 +250,7 @@ void Replica::handle_read_state(const raft::ReadState& state) {
   // A failed round is repeated at the next tick, or when there is a leader.
   if (state.failed) return reads_.failed(state.id);
   if (const auto asked_at = reads_.started(state.id)) {
-    contact_.heard(*asked_at, state.index, readable_index());
+    contact().heard(*asked_at, state.index, readable_index());
   }
   lag_.announced(services_.now(), state.index, readable_index());
   std::vector<PendingRead> reads = reads_.confirmed(state.id);
@@ -301,7 +301,7 @@ void Replica::serve(PendingRead read) {
   ReadPermit permit;
   permit.state_machine = state_machine_.get();
   permit.applied_index = readable_index();
-  permit.current_at = contact_.current_at(permit.applied_index);
+  permit.current_at = contact().current_at(permit.applied_index);
   permit.term = core_->term();
   permit.leader = core_->leader();
   permit.is_stuck = is_stuck();

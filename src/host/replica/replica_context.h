@@ -34,6 +34,8 @@ class ReplicaContext {
   /// True for a short time after another worker has been found to hang. The other nodes then
   /// consider this one silent, and some of their messages are not read.
   virtual bool is_falling_silent() const { return false; }
+  /// Messages that are processed until this time may have waited through a pause of the worker.
+  virtual env::MonotonicTime paused_until() const { return env::MonotonicTime{INT64_MIN}; }
   /// Explains the stall to clients that wait.
   virtual std::string disk_stall_message() const = 0;
   /// The same for an engine that accepts no batches.

@@ -248,7 +248,10 @@ void Worker::tick() {
   if (late_ns > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but
     // a clock may have stopped as well, so leases are dropped here explicitly.
-    for (Replica* replica : replicas_.in_order()) replica->stood_still();
+    paused_until_ = now() + heartbeat_ns;
+    if (options().leases) {
+      for (Replica* replica : replicas_.in_order()) replica->drop_lease();
+    }
   }
   lanes_.watch();
   // All slices that are due tick now. With one slice per round of a busy event loop, a heartbeat

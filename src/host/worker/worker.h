@@ -134,6 +134,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   Status no_space_status() const override { return node_.disk->no_space_status(); }
   bool disk_stalled() const override { return disk_.stalled(); }
   bool is_falling_silent() const override { return is_falling_silent_; }
+  env::MonotonicTime paused_until() const override { return paused_until_; }
   bool disk_stall_is_long() const override { return disk_.stall_is_long(); }
   std::string disk_stall_message() const override { return disk_.message(*log_, now()); }
   std::string engine_stall_text(const EngineLane& lane) const override {
@@ -351,6 +352,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   bool failed_ = false;
   bool is_falling_silent_ = false;
   env::MonotonicTime punctual_since_;  ///< The start, or the last tick that came late.
+  env::MonotonicTime paused_until_{INT64_MIN};
 
   /// Replicas that do not take part in their groups yet.
   struct Starting {
