@@ -67,7 +67,7 @@ def test_Backup_KeepsUpThroughARollingRestart_AndIsRestored(new_cluster, tmp_pat
     say(f"the cluster has {RANGES} ranges")
     with Location(tmp_path / "b", tmp_path) as location:
         with writing(cluster) as written:
-            follower = location.follow(cluster, "--every", "2s")
+            follower = location.follow(cluster, "--every", f"{2 + RANGES // 30_000}s")
             eventually(lambda: any(each.get("restore_point") for each in get_json(
                 cluster[1], "/v1/backups")["backups"]), "the base", SECONDS_MAX, interval_s=1)
             say("the backup has a base")

@@ -11,6 +11,9 @@ namespace {
 
 /// About what a change needs in a message or a batch, besides its key and value.
 constexpr size_t kChangeOverheadBytes = 32;
+/// Among very many parts, the later ones give fewer signs of life, so that idle ranges cost little.
+constexpr size_t kPartsPerSlowdown = 2'048;
+constexpr size_t kProgressSlowdownMax = 8;
 
 }  // namespace
 
@@ -29,6 +32,8 @@ void LocalParts::add(PartRequest part) {
   request.end = std::move(part.end);
   request.from = part.from;
   request.patient = true;
+  request.progress_slowdown =
+      static_cast<uint32_t>(std::min(1 + parts_.size() / kPartsPerSlowdown, kProgressSlowdownMax));
   Task wake = [this, id] {
     // A watch wakes nobody after it is destroyed, but the part may be removed before it arrives.
     const auto found = parts_.find(id);

@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <iterator>
 #include <set>
-#include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "base/span.h"
 #include "keyspace/range_caller.h"
+#include "keyspace/watch/overwritten_changes.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
@@ -29,47 +29,9 @@ constexpr int64_t kBacklogNs = 500 * env::kMillisecond;
 /// The interval is longer by that much for each so many parts.
 constexpr size_t kPartsPerReportInterval = 1'024;
 
-/// Limits the time that one batch takes, and the memory that its dropped changes keep alive.
-constexpr size_t kOverwrittenBytesMax = 4 * limits::kMiB;
-constexpr size_t kOverwrittenChangeBytes = 128;
-
-/// Finds the changes of a batch that a later one replaces. Positions and checkpoints come only at
-/// the end of a batch, so they stay exact without these changes.
-class OverwrittenChanges {
- public:
-  explicit OverwrittenChanges(std::vector<kv::Change>& changes)
-      : changes_(changes), noted_(changes.size()), first_(changes.size()) {}
-
-  /// Looks at the changes that were appended. Returns the room that they free in the batch.
-  size_t note_new() {
-    size_t freed = 0;
-    for (; noted_ < changes_.size(); ++noted_) {
-      const auto [last, is_first] = last_.try_emplace(changes_[noted_].key, noted_);
-      if (is_first) continue;
-      const kv::Change& old = changes_[std::exchange(last->second, noted_)];
-      const size_t bytes = old.key.size() + old.value.size();
-      passed_bytes_ += kOverwrittenChangeBytes + bytes;
-      if (passed_bytes_ <= kOverwrittenBytesMax) freed += bytes;
-    }
-    return freed;
-  }
-
-  void drop() {
-    if (passed_bytes_ == 0) return;
-    size_t kept = first_;
-    for (size_t each = first_; each < changes_.size(); ++each) {
-      if (last_.at(changes_[each].key) == each) changes_[kept++] = changes_[each];
-    }
-    changes_.erase(changes_.begin() + static_cast<ptrdiff_t>(kept), changes_.end());
-  }
-
- private:
-  std::vector<kv::Change>& changes_;
-  std::unordered_map<std::string_view, size_t> last_;  ///< The index of each key's last change.
-  size_t noted_;
-  const size_t first_;
-  size_t passed_bytes_ = 0;
-};
+/// Opening tens of thousands of parts at once would block the worker for an election timeout.
+constexpr size_t kStepsAtOnce = 256;
+constexpr int64_t kStepsPauseNs = env::kMillisecond;
 
 service::Error watch_unavailable(std::string detail) {
   return {StatusCode::kUnavailable, std::move(detail)};
@@ -177,10 +139,25 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
 /// that waits for a timer has none.
 void MergedWatch::later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), PartAt at) {
   at->second.step.advance({Step::kIdle}, Step::kPaused);
-  hub_->after(pause_ns, if_alive(lifetime_, [this, step, at] {
-                at->second.step.advance({Step::kPaused}, Step::kIdle);
-                if (!error_) (this->*step)(at);
-              }));
+  auto enqueue = [this, step, at] {
+    due_steps_.emplace_back(step, at);
+    if (due_steps_.size() == 1) hub_->after(0, if_alive(lifetime_, [this] { run_due_steps(); }));
+  };
+  if (pause_ns == 0) return enqueue();
+  hub_->after(pause_ns, if_alive(lifetime_, enqueue));
+}
+
+void MergedWatch::run_due_steps() {
+  // Steps that these add wait for the next call, so that a part cannot keep the worker busy.
+  for (size_t left = std::min(due_steps_.size(), limit_of("steps of parts", kStepsAtOnce));
+       left > 0; --left) {
+    const auto [step, at] = due_steps_.front();
+    at->second.step.advance({Step::kPaused}, Step::kIdle);
+    if (!error_) (this->*step)(at);
+    due_steps_.pop_front();
+  }
+  if (due_steps_.empty()) return;
+  hub_->after(kStepsPauseNs, if_alive(lifetime_, [this] { run_due_steps(); }));
 }
 
 void MergedWatch::look_up(PartAt at) {

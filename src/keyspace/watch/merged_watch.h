@@ -178,6 +178,7 @@ class MergedWatch final : public ChangeStream {
   PartAt add_part(const std::string& start, std::string end, std::optional<kv::Revision> position,
                   bool was_open);
   void later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), PartAt at);
+  void run_due_steps();
   void look_up(PartAt at);
   void begin_round(PartAt at);
   void ask_next(PartAt at);
@@ -287,6 +288,8 @@ class MergedWatch final : public ChangeStream {
   bool has_unreported_updates_ = true;
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;
+  /// Their pause has ended. Unless this is empty, run_due_steps() is running or will run.
+  std::deque<std::pair<void (MergedWatch::*)(PartAt), PartAt>> due_steps_;
   bool will_wake_ = false;
   bool is_checking_leader_ = false;
   std::optional<Checkpoints> checkpoints_;

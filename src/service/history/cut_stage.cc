@@ -28,6 +28,9 @@ using CutState = RangeReport::State;
 /// Ranges that must wait are looked at again after this time, which then grows by a quarter.
 constexpr int64_t kFirstLookNs = 200'000;
 constexpr int64_t kLookNsMax = 4 * env::kMillisecond;
+/// A first survey reports all replicas, and must not block the worker meanwhile. The other stages
+/// delay writes, so they do not pause.
+constexpr size_t kSurveyedAtOnce = 2'048;
 /// For one range at a time. The others get their turn when these have ended.
 constexpr size_t kBlockersMax = 256;
 
@@ -171,7 +174,10 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 
   void look() {
     is_late_ = context_.clock->now() >= deadline_;
-    std::erase_if(open_, [this](Open& range) {
+    size_t left = request_->stage == CutStage::kSurvey ? kSurveyedAtOnce : SIZE_MAX;
+    std::erase_if(open_, [this, &left](Open& range) {
+      if (left == 0) return false;
+      --left;
       const size_t reports_before = out_.reports.size();
       const GroupId id = range.asked.id;
       if (!report_on(range)) return false;

@@ -105,7 +105,7 @@ Watch::~Watch() {
 }
 
 void Watch::arm_progress() {
-  timer_ = executor_.run_at(clock_.now() + kProgressNs, [this] {
+  timer_ = executor_.run_at(clock_.now() + kProgressNs * request_.progress_slowdown, [this] {
     progress_due_ = true;
     audience_.report_skipped(*this);
     arm_progress();

@@ -33,6 +33,7 @@ struct WatchRequest {
   WatchDispatcher::Lineage lineage = {};
   /// A slow reader keeps the watch for as long as the history has its next change.
   bool patient = false;
+  uint32_t progress_slowdown = 1;  ///< The factor for Watch::kProgressNs.
 
   /// The first key after the watched ones; empty if there is none.
   std::string keys_end() const;

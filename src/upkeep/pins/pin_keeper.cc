@@ -27,6 +27,8 @@ namespace multiraft::upkeep {
 namespace {
 
 constexpr int64_t kPinRoundNs = env::kSecond;
+/// A round looks at each range that has a snapshot, so rounds become rarer among very many.
+constexpr size_t kRangesPerPinRound = 8'192;
 constexpr size_t kPinVisitsAtOnce = 32;
 /// Any entry may have added a pin to a range that had none. Among thousands of busy ranges such a
 /// pin is found later, so that a cluster without pins pays next to nothing.
@@ -204,7 +206,8 @@ class PinKeeper::Work {
       ++next;
     }
     visit_next();
-    host_->executor(0).run_at(options_.clock->now() + kPinRoundNs, [this] {
+    const auto slowdown = static_cast<int64_t>(1 + unsettled_.size() / kRangesPerPinRound);
+    host_->executor(0).run_at(options_.clock->now() + slowdown * kPinRoundNs, [this] {
       if (!is_stopped_) run_round();
     });
   }
