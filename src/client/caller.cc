@@ -219,12 +219,9 @@ void Caller::ask(const Destination& to) {
   if (is_repeatable_ && has_other_way) {
     // A second copy of work in thousands of ranges would slow down the first one.
     const int64_t extra_ns = request_.extra_timeout_ms * env::kMillisecond;
-    hedge_timer_.watch({.attempt = attempt,
-                        .earlier_hedges = hedges_,
-                        .is_heavy = sink_ || request_.body.size() > kHeavyBodyBytes || extra_ns > 0,
-                        .is_long = is_long_work(request_) || extra_ns > 0,
-                        .has_stalled = !redirected_ && order_.has_stalled(preferred_),
-                        .extra_ns = extra_ns});
+    const bool is_heavy = sink_ || request_.body.size() > kHeavyBodyBytes || extra_ns > 0;
+    hedge_timer_.watch({attempt, hedges_, is_heavy, is_long_work(request_) || extra_ns > 0,
+                        !redirected_ && order_.has_stalled(preferred_), extra_ns});
   }
 }
 

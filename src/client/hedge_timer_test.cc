@@ -83,7 +83,7 @@ TEST_F(HedgeTest, NodeThatIsReady_GetsNoSecondCopyOfLongWork) {
 }
 
 TEST_F(HedgeTest, RequestWithExtraTime_IsSentOnce_ButLeavesAFrozenNode) {
-  ScriptedServer& first = serve_node("a", {answer(200)}, 100 * env::kSecond);
+  ScriptedServer& first = serve_node("a", {answer(200)}, 50 * env::kSecond);
   ScriptedServer& second = serve_node("b", {answer(200)});
   connect_to({"a", "b"}, {}, with_timeout(15));
   Request request = get();

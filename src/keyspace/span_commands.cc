@@ -21,6 +21,9 @@ constexpr int64_t kWindowLookNs = 50 * env::kMillisecond;
 constexpr size_t kCommandsGainedPerLook = 32;
 /// A range that fails for a moment must not waste the work in thousands of others.
 constexpr int kAttemptsAmongMany = 3;
+/// A full queue refuses at once, and needs time to drain.
+constexpr int kAttemptsUnderOverload = 20;
+constexpr int64_t kRepeatPauseNs = 250 * env::kMillisecond;
 
 class SpanSender : public std::enable_shared_from_this<SpanSender> {
  public:
@@ -60,13 +63,13 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
     // The window is refilled by halves, so that the commands for one node can share a call.
     const size_t window = is_large_ ? std::max<size_t>(window_ / ranges_.large_sweeps, 1) : window_;
     const bool has_room = under_way_ <= window / 2;
-    while (has_room && !open_.empty() && under_way_ < window) {
+    while (has_room && !is_paused_ && !open_.empty() && under_way_ < window) {
       SpanCommand command = std::move(open_.back());
       open_.pop_back();
       if (!failure_ || command.is_sent_after_failure) send(std::move(command));
     }
     is_sending_ = false;
-    if (under_way_ > 0) return;
+    if (under_way_ > 0 || is_paused_) return;
     if (is_large_) --ranges_.large_sweeps;
     done_(std::move(failure_).value_or(Routed<kv::ResultCode>{{kv::ResultCode::kApplied}}));
   }
@@ -98,6 +101,7 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
     if (failure_) return;
     if (!reply.is_ok() && may_repeat(command, reply.error())) {
       open_.push_back(std::move(command));
+      pause();
     } else if (!reply.is_ok()) {
       service::Error error = reply.error();
       // The command may be repeated, so its caller need not know whether it was applied.
@@ -109,10 +113,19 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
   }
 
   bool may_repeat(const SpanCommand& command, const service::Error& error) const {
-    const bool is_temporary =
-        error.code == StatusCode::kUnavailable || error.code == StatusCode::kUnknownOutcome;
-    return is_temporary && is_large_ && command.attempts < kAttemptsAmongMany &&
-           !caller_.account.has_ended();
+    if (!is_large_ || caller_.account.has_ended() || ranges_.is_stopped()) return false;
+    if (const auto due = caller_.account.due(); due && *due <= ranges_.clock.now()) return false;
+    if (error.code == StatusCode::kOverloaded) return command.attempts < kAttemptsUnderOverload;
+    return (error.code == StatusCode::kUnavailable || error.code == StatusCode::kUnknownOutcome) &&
+           command.attempts < kAttemptsAmongMany;
+  }
+
+  void pause() {
+    if (std::exchange(is_paused_, true)) return;
+    ranges_.later(kRepeatPauseNs, [self = shared_from_this()] {
+      self->is_paused_ = false;
+      self->send_open();
+    });
   }
 
   RangeCaller& ranges_;
@@ -130,6 +143,7 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
   const bool is_large_ = open_.size() > kNearbySpanCommands;
   size_t under_way_ = 0;
   bool is_sending_ = false;
+  bool is_paused_ = false;
   std::optional<Routed<kv::ResultCode>> failure_;
 };
 
