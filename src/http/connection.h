@@ -196,6 +196,7 @@ class Connection {
   void render(Exchange& exchange, bool last);
   void render_head(const Exchange& exchange, bool last);
   void append_text(std::string_view text);
+  bool is_sending_events() const;
   void write_batch();
   void on_written(const Status& status);
   void finish_if_spent();
@@ -238,6 +239,8 @@ class Connection {
   size_t window_bytes_ = 0;   ///< Size of the body at the start of the window.
   env::MonotonicTime write_began_;
   env::MonotonicTime write_deadline_;
+  /// When a client at the lowest allowed rate will have read all events so far.
+  env::MonotonicTime events_read_at_{INT64_MIN};
   env::TimerId due_timer_ = 0;
   env::MonotonicTime due_timer_at_ = kNeverDue;
 };

@@ -18,6 +18,9 @@ constexpr size_t kKeptBatchBytesMax = 64 * limits::kKiB;
 /// How much a stream produces at once, and so the memory for a client that does not read.
 constexpr size_t kStreamBytesAtOnce = 64 * limits::kKiB;
 
+/// What a socket keeps unsent.
+constexpr size_t kBufferedBytesMax = limits::kMiB;
+
 bool has_no_body(uint16_t status) { return status == 204 || status == 304; }
 
 void append_number(std::string& out, uint64_t number) {
@@ -159,6 +162,11 @@ void Connection::append_piece(BodyPiece piece) {
   batch_.parts.push_back({0, 0, std::move(piece.bytes), std::move(piece.charge)});
 }
 
+bool Connection::is_sending_events() const {
+  return !answers_.empty() && answers_.first()->head_sent_ &&
+         answers_.first()->response.content_type.starts_with("text/event-stream");
+}
+
 void Connection::write_batch() {
   // Take views only now, when the text does not move any more.
   parts_.clear();
@@ -173,6 +181,17 @@ void Connection::write_batch() {
   const auto seconds = static_cast<int64_t>(bytes / limits.write_bytes_per_second_min);
   write_began_ = set_.recent_now();
   write_deadline_ = write_began_ + (limits.write_grace_ns + seconds * env::kSecond);
+  if (is_sending_events()) {
+    // The kernel accepts more only after the client has read much of what was written earlier.
+    const auto ns_for = [&](size_t size) {
+      return static_cast<int64_t>(size) * env::kSecond /
+             static_cast<int64_t>(limits.write_bytes_per_second_min);
+    };
+    const int64_t earlier_ns =
+        std::min(std::max(events_read_at_, write_began_) - write_began_, ns_for(kBufferedBytesMax));
+    write_deadline_ = write_deadline_ + earlier_ns;
+    events_read_at_ = write_began_ + (earlier_ns + ns_for(bytes));
+  }
   writing_ = true;
   stream_->write(parts_, [this](const Status& status) { on_written(status); });
 }

@@ -73,7 +73,8 @@ class StreamHandler final : public Handler {
       later = std::move(exchange);
       return;
     }
-    if (head.target == "/stream") {
+    if (head.target == "/events") exchange->response.content_type = "text/event-stream";
+    if (head.target == "/stream" || head.target == "/events") {
       feed.exchange = &*exchange;
       exchange->response.stream = std::make_unique<FeedStream>(feed);
     } else {
@@ -292,6 +293,16 @@ TEST_F(HttpStreamTest, ReaderThatDoesNotRead_StopsTheSource_AndIsLeftInTheEnd) {
   pass(env::kSecond);
   EXPECT_EQ(handler_.feed.bytes_taken, taken) << "nothing gathers for a client that does not read";
   pass(Limits().write_grace_ns + 5 * env::kSecond);
+  EXPECT_FALSE(handler_.feed.alive);
+}
+
+TEST_F(HttpStreamTest, ReaderOfEvents_GetsTheTimeToReadWhatIsBuffered) {
+  handler_.feed.endless_bytes = 32 * 1'024;
+  get("/events");
+  pass(Limits().write_grace_ns + 7 * env::kSecond);
+  ASSERT_GE(handler_.feed.bytes_taken, 10 * Limits().write_bytes_per_second_min);
+  EXPECT_TRUE(handler_.feed.alive);
+  pass(70 * env::kSecond);
   EXPECT_FALSE(handler_.feed.alive);
 }
 
