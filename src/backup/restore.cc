@@ -366,9 +366,14 @@ Status Restorer::check() {
     MR_RETURN_IF_ERROR(choose_files());
   } else if (!options_.is_checked || archive_.files.empty()) {
     const size_t first = first_file_of(options_.share.number);
+    const size_t end = first_file_of(options_.share.number + 1);
+    // The first share may have to load the files of all others.
+    if (options_.share.number == 1 && end < archive_.files.size()) {
+      MR_RETURN_IF_ERROR(check_beginnings(
+          env_, *options_.source, std::span(archive_.files).subspan(end), options_.progress));
+    }
     const auto read =
-        check_run_of_files(env_, *options_.source, first, first_file_of(options_.share.number + 1),
-                           options_.progress, key_counter());
+        check_run_of_files(env_, *options_.source, first, end, options_.progress, key_counter());
     if (!read) return read.status();
     for (size_t i = 0; i < read->size(); ++i) {
       summaries_[archive_.files[first + i].name] = (*read)[i];

@@ -10,6 +10,7 @@ namespace multiraft::backup {
 namespace {
 
 constexpr size_t kFilesAtOnce = 4;
+constexpr size_t kBeginningsAtOnce = 16;
 
 }  // namespace
 
@@ -32,6 +33,20 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
     return Status::ok();
   }));
   return summaries;
+}
+
+Status check_beginnings(env::Environment& env, Source& source, std::span<const ArchiveFile> files,
+                        const Progress& progress) {
+  Meter meter(env, progress, "looking for", "files", files.size());
+  return run_parallel(env, kBeginningsAtOnce, files.size(), [&](size_t index) {
+    bool has_row = false;
+    const Result<StateSummary> read = source.read(files[index], [&](const kv::Record&) {
+      has_row = true;
+      return Status(StatusCode::kCancelled, "one row is enough");
+    });
+    meter.add_done();
+    return has_row ? Status::ok() : read.status();
+  });
 }
 
 Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Source& source,

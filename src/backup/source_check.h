@@ -2,6 +2,7 @@
 // Reads the files of a source, several at once, before anything depends on them.
 
 #include <functional>
+#include <span>
 #include <vector>
 
 #include "backup/progress.h"
@@ -17,6 +18,10 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
                                               const std::vector<ArchiveFile>& files,
                                               const Progress& progress,
                                               const RowObserver& on_row = nullptr);
+
+/// Checks only that each of these files exists, and that its beginning can be read.
+Status check_beginnings(env::Environment& env, Source& source, std::span<const ArchiveFile> files,
+                        const Progress& progress);
 
 /// Like check_source(), but reads only the files from `first` up to `end`, and returns their
 /// summaries. It also reads the next file, so that a hole between two such runs is found.

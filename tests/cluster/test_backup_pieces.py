@@ -242,3 +242,13 @@ def test_FirstShare_LoadsWhatTheOthersNeverLoad(new_cluster, source, tmp_path):
     assert node.ask("DELETE", f"/v1/kv/{KEYS[-1]}").status == 204
     ctl(node, "backup", "restore", tmp_path / "b", "--yes", "--share", "4/4")
     assert node.ask("GET", f"/v1/kv/{KEYS[-1]}").status == 404
+
+
+def test_FirstShare_ChangesNothing_IfAnotherLacksAFile(new_cluster, source, tmp_path):
+    files = json.loads(ctl(source, "backup", "save", tmp_path / "b", "-o", "json"))["files"]
+    (tmp_path / "b" / files[-1]["file"]).unlink()
+    node = one_node(new_cluster)
+    with start_ctl(node, "restore", tmp_path / "b", "--yes", "--share", "1/2") as command:
+        assert files[-1]["file"] in command.stderr.read()
+    assert command.returncode != 0
+    assert values(node) == {}
