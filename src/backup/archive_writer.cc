@@ -1,16 +1,22 @@
 #include "backup/archive_writer.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 #include <vector>
 
 #include "backup/piece_plan.h"
+#include "base/limits.h"
 
 namespace multiraft::backup {
 namespace {
 
 constexpr const char* kClaimName = "WRITER";
 constexpr size_t kClaimBytesMax = 256;
+constexpr size_t kDraftBytesMax = 256 * limits::kMiB;
+
+std::string draft_name() { return std::string(kPiecesDirectory) + "/DRAFT"; }
+std::string plan_of_token(const std::string& token) { return token.substr(0, token.find('.')); }
 
 /// Storage that forbids deletion may keep them, because they name their token and snapshot.
 Status remove_pieces(storage::Storage& storage) {
@@ -128,12 +134,47 @@ Status ArchiveWriter::remove(const std::string& name) {
   return removed.code() == StatusCode::kIoError ? Status::ok() : removed;
 }
 
-Status ArchiveWriter::finish(const Archive& archive) {
+Result<bool> ArchiveWriter::has_files_of(const Archive& archive) {
+  const Result<storage::Listing> listing = storage_.list("");
+  if (!listing) return listing.status();
+  return std::ranges::all_of(archive.files, [&](const ArchiveFile& file) {
+    return std::ranges::binary_search(listing->files, file.name);
+  });
+}
+
+Status ArchiveWriter::write_draft(const Archive& archive) {
+  MR_RETURN_IF_ERROR(check_claim());
+  return storage::write_small(storage_, draft_name(),
+                              plan_of_token(token_) + "\n" + encode(archive));
+}
+
+Result<std::optional<Archive>> ArchiveWriter::read_draft() {
+  const Result<std::string> draft = storage::read_small(storage_, draft_name(), kDraftBytesMax);
+  if (draft.status().code() == StatusCode::kUnavailable) return draft.status();
+  const std::string head = plan_of_token(token_) + "\n";
+  if (!draft || !draft->starts_with(head)) return std::optional<Archive>();
+  Result<Archive> archive = decode_archive(std::string_view(*draft).substr(head.size()));
+  const Result<bool> is_whole = archive ? has_files_of(*archive) : false;
+  if (!is_whole) return is_whole.status();
+  return *is_whole ? std::optional(std::move(*archive)) : std::nullopt;
+}
+
+/// In doubt, the list stays. A list without its files is found by any check.
+bool ArchiveWriter::may_be_continued(const Archive& archive) {
+  const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
+  if (claim && plan_of_token(*claim) != plan_of_token(token_)) return false;
+  const Result<bool> is_whole = has_files_of(archive);
+  return !is_whole || *is_whole;
+}
+
+Status ArchiveWriter::finish(const Archive& archive, bool has_draft) {
   const std::string list_name(kListName);
   MR_RETURN_IF_ERROR(check_claim());
   MR_RETURN_IF_ERROR(storage::write_small(storage_, list_name, encode(archive)));
   Status claimed = check_claim();
-  if (claimed.code() == StatusCode::kConflict) (void)storage_.remove(list_name);
+  if (claimed.code() == StatusCode::kConflict && !(has_draft && may_be_continued(archive))) {
+    (void)storage_.remove(list_name);
+  }
   // The backup is complete, and the MANIFEST keeps other writers out, even if the claim stays.
   if (claimed) (void)storage_.remove(kClaimName);
   return claimed;

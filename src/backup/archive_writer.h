@@ -2,6 +2,7 @@
 // Writes the files of one backup, and notices if another command writes to the same place.
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backup/archive.h"
@@ -33,8 +34,14 @@ class ArchiveWriter {
   Status commit(storage::FileWriter& file);
   /// Also succeeds if the storage forbids it.
   Status remove(const std::string& name);
+  /// Comes before finish() in a backup that can be continued. Either finish() then finds the claim
+  /// of a successor, or that successor finds this draft and finishes with the same list. So it does
+  /// no harm if the storage gets this writer's list last.
+  Status write_draft(const Archive& archive);
+  /// After continue_after(). Nothing unless there is a draft, and all of its files exist.
+  Result<std::optional<Archive>> read_draft();
   /// From here on the backup is complete, also after a crash.
-  Status finish(const Archive& archive);
+  Status finish(const Archive& archive, bool has_draft = false);
   /// After finish(): removes the plan, and the files of ranges that were saved twice.
   void remove_unlisted(const Archive& archive);
   /// kConflict once the backup is complete or replaced.
@@ -43,6 +50,9 @@ class ArchiveWriter {
  private:
   /// The files that an interrupted backup has left.
   Result<std::vector<std::string>> list_remains();
+  Result<bool> has_files_of(const Archive& archive);
+  /// False if the writer that has replaced this one has discarded the files.
+  bool may_be_continued(const Archive& archive);
 
   storage::Storage& storage_;
   std::string token_;

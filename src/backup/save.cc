@@ -101,14 +101,23 @@ Result<Archive> Saver::resume(PiecePlan plan) {
   plan_ = std::move(plan);
   MR_RETURN_IF_ERROR(check_cluster(*plan_));
   if (Status claimed = writer_.continue_after(plan_->token); !claimed) {
-    if (claimed.code() != StatusCode::kUnavailable) plan_.reset();
+    if (claimed.code() == StatusCode::kAlreadyExists) plan_.reset();
     return claimed;
+  }
+  Result<std::optional<Archive>> draft = writer_.read_draft();
+  if (!draft) return draft.status();
+  if (*draft) {
+    archive_ = std::move(**draft);
+    was_divided_ = true;
+    if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
+    return write_list();
   }
   connect();
   archive_ = plan_->archive;
   StateReader registry_reader;
   if (Status read = read_file(storage_, archive_.files.front(), registry_reader); !read) {
-    if (read.code() != StatusCode::kUnavailable) plan_.reset();
+    if (read.code() == StatusCode::kCorruption || read.code() == StatusCode::kNotFound)
+      plan_.reset();
     return read;
   }
   MR_RETURN_IF_ERROR(PieceFiles(storage_).release_all());
@@ -158,7 +167,12 @@ Result<Archive> Saver::finish(const registry::RegistryView& registry) {
   MR_RETURN_IF_ERROR(clients_.check_running());
   if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
-  MR_RETURN_IF_ERROR(writer_.finish(archive_));
+  if (plan_) MR_RETURN_IF_ERROR(writer_.write_draft(archive_));
+  return write_list();
+}
+
+Result<Archive> Saver::write_list() {
+  MR_RETURN_IF_ERROR(writer_.finish(archive_, /*has_draft=*/plan_.has_value()));
   plan_.reset();
   if (was_divided_) {
     writer_.remove_unlisted(archive_);

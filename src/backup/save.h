@@ -85,6 +85,7 @@ class Saver {
  private:
   void connect();
   Result<Archive> finish(const registry::RegistryView& registry);
+  Result<Archive> write_list();
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
   /// Continues without a snapshot if that is allowed; otherwise returns the error.

@@ -44,7 +44,8 @@ Archiver::~Archiver() {
 
 bool Archiver::adopt(UnfinishedBase base) {
   const Record record = place_.reporter.record();
-  if (record.wants_base() || record.is_damaged() || base.plan.archive.epoch != place_.epoch) {
+  const bool is_too_old = record.wants_base() && record.base_requests > base.requests;
+  if (is_too_old || record.is_damaged() || base.plan.archive.epoch != place_.epoch) {
     return false;
   }
   if (const client_api::MaybeFailure failure = snapshots_.adopt(base.plan.snapshot)) {
@@ -55,8 +56,18 @@ bool Archiver::adopt(UnfinishedBase base) {
   snapshots_.keep_at_close();
   place_.begin_saving(base_directory(base.id));
   place_.options.log("continuing the base " + place_.storage.describe(base_directory(base.id)));
+  {
+    const MutexLock lock(mutex_);
+    planner_.adopt_base(base.requests);
+    continues_base_ = true;
+  }
   unfinished_ = std::move(base);
   return true;
+}
+
+/// An agent that has taken over may be continuing the base at its snapshot.
+void Archiver::give_up_divided_base() {
+  place_.confirm_turn() ? snapshots_.release() : snapshots_.leave();
 }
 
 /// A request needs a later snapshot, and so does a chain that has been lost since.
@@ -66,7 +77,7 @@ void Archiver::review_unfinished(const Record& record) {
     const MutexLock lock(mutex_);
     if (!planner_.has_lost_chain_since_base() && !planner_.has_new_request(record)) return;
   }
-  snapshots_.release();
+  give_up_divided_base();
   place_.end_saving(base_directory(std::exchange(unfinished_, std::nullopt)->id));
 }
 
@@ -185,6 +196,7 @@ env::MonotonicTime Archiver::save_base_if_due() {
   const MutexLock lock(mutex_);
   // Without a stream, only the base can show that this agent gets anywhere.
   if (!planner_.tip()) place_.reporter.note_write(result);
+  continues_base_ = false;
   planner_.end_base(saved.is_ok(), clock_.now());
   wake_due_check();
   return clock_.now();
@@ -228,8 +240,9 @@ Status Archiver::save_base(SnapshotRequest& request) {
   };
   const auto inner = storage::subdirectory(place_.storage, directory);
   bool is_divided = unfinished_.has_value();
-  saving.on_divided = [this, &is_divided] {
+  saving.on_divided = [&] {
     is_divided = true;
+    note_served_requests(*inner, record.base_requests);
     snapshots_.keep_at_close();
   };
   backup::Saver saver(place_.clients, *inner, std::move(saving));
@@ -241,7 +254,11 @@ Status Archiver::save_base(SnapshotRequest& request) {
   if (saver.plan() && (code == StatusCode::kUnavailable || code == StatusCode::kCancelled)) {
     unfinished_ = {*id, request.segment, *saver.plan()};
   }
-  if (code == StatusCode::kConflict && is_divided) snapshots_.leave();
+  if (code == StatusCode::kConflict && is_divided) {
+    snapshots_.leave();
+  } else if (!saved && is_divided && !unfinished_) {
+    give_up_divided_base();
+  }
   if (!saved) return saved.status();
   std::string missing;
   for (const GroupId group : saved->missing) missing += " " + to_string(group);

@@ -73,6 +73,7 @@ class Archiver {
   env::MonotonicTime save_base_if_due();
   /// Forgets the unfinished base if only a new one will do.
   void review_unfinished(const Record& record);
+  void give_up_divided_base();
   Status save_base(SnapshotRequest& request);
   client_api::MaybeFailure request_snapshot(SnapshotRequest& request);
 
@@ -99,6 +100,7 @@ class Archiver {
   Mutex mutex_;
   Condition changed_;
   bool stops_ MR_GUARDED_BY(mutex_) = false;
+  bool continues_base_ MR_GUARDED_BY(mutex_) = false;  ///< That of an earlier turn.
   ChainPlanner planner_ MR_GUARDED_BY(mutex_);
   SnapshotRequest* request_ MR_GUARDED_BY(mutex_) = nullptr;
 

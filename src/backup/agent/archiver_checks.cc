@@ -140,6 +140,7 @@ void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
     const ChainPlanner::Verdict news = planner_.take_verdict(before, found, clock_.now(), now_ms);
     if (news == ChainPlanner::Verdict::kNoNews) return;
     bases_.wake();
+    if (news == ChainPlanner::Verdict::kBroken && continues_base_) return;
     if (news == ChainPlanner::Verdict::kBaseLost) {
       const std::string base = place_.storage.describe(base_directory(planner_.newest_base()));
       verdict = Status(StatusCode::kCorruption, base + " is incomplete");

@@ -74,6 +74,8 @@ class ChainPlanner {
   void begin_base(const Record& record, env::MonotonicTime now);
   /// The base serves the requests in `record`, which was read after begin_base().
   void name_base(const RunId& id, const Record& record, env::MonotonicTime now);
+  /// An unfinished base of an earlier turn serves so many requests.
+  void adopt_base(uint64_t requests) { requests_named_ = requests; }
   void note_snapshot() { has_lost_chain_since_base_ = false; }
   // -- Either one makes the snapshot of an unfinished base useless.
   bool has_lost_chain_since_base() const { return has_lost_chain_since_base_; }

@@ -1,11 +1,29 @@
 #include "backup/agent/shared_bases.h"
 
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "backup/save.h"
 
 namespace multiraft::agent {
+namespace {
+
+std::string requests_name() { return std::string(backup::kPiecesDirectory) + "/REQUESTS"; }
+
+uint64_t read_served_requests(storage::Storage& base) {
+  constexpr size_t kNumberBytesMax = 20;
+  const Result<std::string> text = storage::read_small(base, requests_name(), kNumberBytesMax);
+  uint64_t requests = 0;
+  return text && absl::SimpleAtoi(*text, &requests) ? requests : 0;
+}
+
+}  // namespace
+
+void note_served_requests(storage::Storage& base, uint64_t requests) {
+  if (requests > 0) (void)storage::write_small(base, requests_name(), std::to_string(requests));
+}
 
 std::optional<UnfinishedBase> find_unfinished_base(storage::Storage& location,
                                                    const Catalog& catalog, const Point& tip) {
@@ -22,7 +40,7 @@ std::optional<UnfinishedBase> find_unfinished_base(storage::Storage& location,
       const auto directory = storage::subdirectory(location, base_directory(*id));
       Result<backup::PiecePlan> plan = backup::PieceFiles(*directory).read_plan();
       if (!plan) return std::nullopt;
-      return UnfinishedBase{*id, at.segment, std::move(*plan)};
+      return UnfinishedBase{*id, at.segment, std::move(*plan), read_served_requests(*directory)};
     }
     if (!segment.start->previous || !(segment.start->previous->segment < at.segment)) {
       return std::nullopt;

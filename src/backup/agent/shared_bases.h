@@ -15,7 +15,11 @@ struct UnfinishedBase {
   RunId id;
   RunId segment;  ///< The one that began with it.
   backup::PiecePlan plan;
+  uint64_t requests = 0;  ///< Record::base_requests from before its snapshot.
 };
+
+/// For a divided base. If this fails, a successor begins a requested base again.
+void note_served_requests(storage::Storage& base, uint64_t requests);
 
 /// The newest base of the chain that ends at `tip`, if it has a plan, and no file between its
 /// snapshot and the tip is missing.
