@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import os
 import random
+import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -88,6 +89,24 @@ def test_Backup_KeepsUpThroughARollingRestart_AndIsRestored(new_cluster, tmp_pat
     say("the backup is restored")
     assert values_of(read_items(restored, SHARDED)) == written
     assert gap <= GAP_SECONDS_MAX
+
+
+@pytest.mark.long
+def test_MoreGroupsThanAWorkerCanTick_HibernateAgain_AfterAFrozenLeader(new_cluster):
+    """Frequent heartbeats make these ranges cost as much as five times as many."""
+    ranges = 20_000
+    flags = ["-heartbeat_ms=20", "-election_ms=2000", "-workers=1", "-memory_mb=2048"]
+    cluster = new_cluster(flags=flags).start(3)
+    cluster.wait_placed(3)
+    divide(cluster[1], [first_key(number) for number in range(1, ranges)])
+    frozen = max(cluster, key=lambda node: node.metric("multiraft_groups_led"))
+    other = next(node for node in cluster if node is not frozen)
+    frozen.signal(signal.SIGSTOP)
+    eventually(lambda: other.metric("multiraft_groups_led") > ranges / 20, "elections", 120)
+    frozen.signal(signal.SIGCONT)
+    eventually(lambda: all(node.metric("multiraft_groups_hibernating") > 0.99 * ranges and
+                           node.metric("multiraft_groups_without_leader") == 0 for node in cluster),
+               "the groups hibernate", 120, interval_s=1)
 
 
 def test_LongestBoundaries_AreRestored(new_cluster, tmp_path):

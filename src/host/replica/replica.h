@@ -96,6 +96,8 @@ class Replica {
   void wake() { core_->wake(); }
   /// False while it hibernates with nothing left to do: until it is activated again.
   bool needs_ticks() const;
+  /// False if its timers may run slowly, because neither a client nor the cluster waits for it.
+  bool needs_every_tick() const { return busy() || !reads_.empty() || id() == GroupId{}; }
   /// Starts an election unless there is a leader or an election is under way. True if it did.
   bool campaign();
   /// Starts the first election of a group that a split has created, unless another member has.

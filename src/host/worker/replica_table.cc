@@ -23,12 +23,16 @@ std::vector<Replica*>& ReplicaTable::slice_of(GroupId group) {
   return tick_slices_[succession_score(group, NodeId()) % kTickSlices];
 }
 
-void ReplicaTable::tick_next_slice(env::MonotonicTime now) {
+void ReplicaTable::tick_next_slice(env::MonotonicTime now, const TickSlowdown& slowdown) {
   std::vector<Replica*>& slice = tick_slices_[next_slice_];
   next_slice_ = (next_slice_ + 1) % kTickSlices;
   // By index: the tick of one replica may bring others back into this slice.
-  for (size_t i = 0, end = slice.size(); i < end; ++i) slice[i]->tick();
-  for (Replica* replica : slice) {
+  for (size_t i = 0, end = slice.size(); i < end; ++i) {
+    if (slowdown.has_turn(i) || slice[i]->needs_every_tick()) slice[i]->tick();
+  }
+  for (size_t i = 0; i < slice.size(); ++i) {
+    Replica* const replica = slice[i];
+    if (!slowdown.has_turn(i)) continue;
     replica->scheduling.ticking = replica->needs_ticks();
     if (replica->scheduling.ticking) continue;
     fell_asleep_.insert(replica->id());

@@ -15,6 +15,7 @@
 #include "host/replica/replica.h"
 #include "host/results.h"
 #include "host/stats.h"
+#include "host/worker/tick_slowdown.h"
 #include "multiraft/types.h"
 
 namespace multiraft::host {
@@ -33,7 +34,7 @@ class ReplicaTable {
   /// Sorted by group number, so that a simulation visits replicas in the same order every time.
   const std::vector<Replica*>& in_order() const { return in_order_; }
   /// Ticks one slice after the other. A replica that needs no ticks leaves its slice.
-  void tick_next_slice(env::MonotonicTime now);
+  void tick_next_slice(env::MonotonicTime now, const TickSlowdown& slowdown);
   /// Puts the replica back into its slice, if it has left it.
   void resume_ticks(Replica& replica) {
     if (!std::exchange(replica.scheduling.ticking, true))

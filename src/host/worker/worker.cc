@@ -228,6 +228,7 @@ void Worker::begin_interval() {
     // It is at their ticks that replicas hand over leadership and free disk space.
     for (Replica* replica : replicas_.in_order()) replicas_.resume_ticks(*replica);
   }
+  slowdown_.begin_interval(replicas_.ticking());
   log_trimmer_.tick(replicas_, *log_, now());
   end_hopeless_requests();
 }
@@ -244,6 +245,7 @@ void Worker::tick() {
     punctual_since_ = now();
   }
   liveness_.set_behind(late_ns > heartbeat_ns / 4);
+  if (liveness_.is_behind()) slowdown_.note_late_tick();
   if (replicas_.interval_begins()) begin_interval();
   if (late_ns > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but
@@ -270,7 +272,7 @@ void Worker::tick() {
       // replica could tick faster than its promise to the leader allows (raft/lease.h).
       next_tick_ns = late_ns + slice_ns * (slices - i);
     }
-    replicas_.tick_next_slice(now());
+    replicas_.tick_next_slice(now(), slowdown_);
   }
   if (!wakes_.empty()) wake_queued_groups();
   if (!campaigns_.empty()) start_campaigns();

@@ -353,6 +353,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   bool is_falling_silent_ = false;
   env::MonotonicTime punctual_since_;  ///< The start, or the last tick that came late.
   env::MonotonicTime paused_until_{INT64_MIN};
+  TickSlowdown slowdown_;
 
   /// Replicas that do not take part in their groups yet.
   struct Starting {
