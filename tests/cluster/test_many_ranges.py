@@ -23,6 +23,19 @@ SECONDS_MAX = 60 + RANGES / 50
 GAP_SECONDS_MAX = 20 + RANGES / 2500
 
 
+def restart(node, other):
+    """As the manual does for an upgrade."""
+    patiently = ("--timeout", int(SECONDS_MAX))
+    ctl(node, *patiently, "node", "drain", node.id)
+    ctl(node, *patiently, "node", "ok-to-stop", node.id, "--wait")
+    node.signal(signal.SIGTERM)
+    assert node.wait_exit(SECONDS_MAX) == 0
+    node.start()
+    # A drained node is not ready, and health is degraded this near to the limit for groups.
+    ctl(other, *patiently, "node", "undrain", node.id)
+    node.wait_ready(SECONDS_MAX)
+
+
 def problems(node):
     return {each["code"]: each for each in node.ask("GET", "/v1/health").json()["problems"]}
 
@@ -73,9 +86,7 @@ def test_Backup_KeepsUpThroughARollingRestart_AndIsRestored(new_cluster, tmp_pat
                 cluster[1], "/v1/backups")["backups"]), "the base", SECONDS_MAX, interval_s=1)
             say("the backup has a base")
             for node in cluster:
-                ctl(node, "--timeout", int(SECONDS_MAX), "node", "ok-to-stop", node.id, "--wait")
-                node.stop()
-                node.start().wait_ready(SECONDS_MAX)
+                restart(node, cluster[node.id % 3 + 1])
                 say(f"node {node.id} has restarted")
         location.next_point(cluster[1])
         times = [seconds_of(point) for point in location.points(cluster[1])]

@@ -179,8 +179,17 @@ void Worker::list(std::vector<ReplicaStatus>& out) const {
 }
 
 size_t Worker::transfer_leadership_away() {
+  // More transfers at once would keep the other nodes too busy to complete any of them.
+  constexpr size_t kTransfersMax = 1'024;
   size_t busy = 0;
-  for (Replica* replica : replicas_.in_order()) busy += replica->transfer_leadership_away() ? 0 : 1;
+  size_t leaders = 0;
+  for (Replica* replica : replicas_.in_order()) {
+    const bool leads = replica->core().role() == raft::Role::kLeader;
+    const bool must_wait = leads && leaders >= kTransfersMax && !replica->needs_every_tick();
+    if (!must_wait && replica->transfer_leadership_away()) continue;
+    ++busy;
+    leaders += leads ? 1 : 0;
+  }
   return busy;
 }
 
