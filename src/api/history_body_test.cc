@@ -109,5 +109,16 @@ TEST(HistoryProblem, Reasons_HaveTheirStatusAndCode) {
   }
 }
 
+TEST(PositionInABody, LargerThanAValue_IsKeptWhole) {
+  const std::string position(size_t{9} << 20, 'p');
+  const std::string text = R"({"position":")" + position + R"("})";
+  ConsumerBody body;
+  ASSERT_EQ(parse_consumer_body(text, ConsumerCall::kRead, body), "");
+  EXPECT_EQ(body.position.size(), position.size());
+  std::string posted;
+  ASSERT_EQ(parse_position_body(text, posted), "");
+  EXPECT_EQ(posted.size(), position.size());
+}
+
 }  // namespace
 }  // namespace multiraft::api

@@ -45,6 +45,7 @@ struct Field {
   bool required = true;
   bool seen = false;
   std::vector<std::string>* texts = nullptr;
+  size_t text_bytes_max = limits::kValueBytesMax;  ///< The caller refuses a longer text.
 };
 
 /// Handles Boost.JSON's events for one flat object, without building a document. Contents of
@@ -107,7 +108,7 @@ class ObjectHandler {
     const bool is_listed = depth_ == 2 && field_->texts != nullptr;
     if (!is_listed && (depth_ != 1 || field_->text == nullptr)) return wrong_type(error);
     // One byte above the limit is enough for the error.
-    append_up_to(is_listed ? listed_ : *field_->text, text, limits::kValueBytesMax + 1);
+    append_up_to(is_listed ? listed_ : *field_->text, text, field_->text_bytes_max + 1);
     return true;
   }
   bool on_string(JsonView text, size_t size, Error& error) {
@@ -232,6 +233,13 @@ std::string take_key_field(const Field& plain, const Field& encoded,
 
 Field optional_text(std::string_view name, std::string& text) {
   return {.name = name, .type = "a string", .text = &text, .required = false};
+}
+
+/// Only the size of the body limits a position.
+Field position_field(std::string& position, std::string_view body) {
+  Field field = optional_text("position", position);
+  field.text_bytes_max = body.size();
+  return field;
 }
 
 Field optional_flag(std::string_view name, bool& flag) {
@@ -383,7 +391,7 @@ std::string parse_fence_change_body(std::string_view text, FenceBody& out) {
 
 std::string parse_consumer_body(std::string_view text, ConsumerCall call, ConsumerBody& out) {
   out = {};
-  std::vector<Field> fields = {optional_text("position", out.position),
+  std::vector<Field> fields = {position_field(out.position, text),
                                call == ConsumerCall::kOpen
                                    ? optional_flag("take_over", out.takes_over)
                                    : optional_text("session", out.session)};
@@ -408,7 +416,7 @@ std::string parse_consumer_body(std::string_view text, ConsumerCall call, Consum
 
 std::string parse_position_body(std::string_view text, std::string& position) {
   position.clear();
-  Field fields[] = {{.name = "position", .type = "a string", .text = &position, .required = false}};
+  Field fields[] = {position_field(position, text)};
   std::string wrong = parse_flat_object(object_or_empty(text), fields);
   // A client that has lost its position by mistake must not silently skip changes.
   if (wrong.empty() && fields[0].seen && position.empty()) return "the field \"position\" is empty";

@@ -10,7 +10,7 @@
 namespace multiraft::cli {
 namespace {
 
-constexpr size_t kPositionFileBytesMax = 5 * limits::kMiB;
+constexpr size_t kPositionFileBytesMax = 33 * limits::kMiB;
 
 /// Unlike std::filesystem::canonical(), it also follows a link whose target does not exist yet.
 Result<std::string> target_of_links(const std::string& name) {

@@ -98,7 +98,9 @@ def test_Backup_KeepsUpThroughARollingRestart_AndIsRestored(new_cluster, tmp_pat
     restored = new_cluster(flags=flags).add(1).start().wait_ready()
     ctl(restored, "backup", "restore", tmp_path / "b", "--yes")
     say("the backup is restored")
-    assert values_of(read_items(restored, SHARDED)) == written
+    found = values_of(read_items(restored, SHARDED))
+    found.pop("tick", None)  # Of Location.next_point().
+    assert found == written
     assert gap <= GAP_SECONDS_MAX
 
 
@@ -140,5 +142,9 @@ def test_LongBoundaries_AreReportedAtHalfOfTheirLimit_AndRefusedBeyondIt(new_clu
     statuses = [node.ask("POST", "/v1/ranges/split", {"keys": [key]}).status for key in keys[5100:]]
     assert statuses == [200] * 20 + [409] * 80
     with Location(tmp_path / "b", tmp_path) as location:
+        first = location.follow([node], "--every", "2s")
+        location.next_point(node)
+        first.kill()
         location.follow([node], "--every", "2s")
         location.next_point(node)
+        assert location.bases(node) == 1

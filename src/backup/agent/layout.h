@@ -34,7 +34,7 @@ inline const std::string kInterimFile = "INTERIM";
 /// Ends the name of an empty file beside one that `verify` has found damaged. It is only a reason
 /// to read that file, so it does no harm once the file has been repaired.
 inline const std::string kSuspectSuffix = ".suspect";
-/// A position takes at most 4 MiB.
+/// A position takes at most 32 MiB.
 inline constexpr size_t kSmallFileBytesMax = size_t{33} << 20;
 
 /// Names a directory that only one process ever writes: a segment, a base or a set of groups.
