@@ -22,6 +22,7 @@ class TickSlowdown {
     factor_ = std::clamp(wanted, 1 + awake / kTicksMax, 1 + awake / kTicksWhileLate);
     ++interval_;
   }
+  bool is_active() const { return factor_ > 1; }
   /// The replicas of a slice take turns by their place in it.
   bool has_turn(size_t place) const { return factor_ == 1 || (place + interval_) % factor_ == 0; }
 

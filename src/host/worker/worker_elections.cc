@@ -26,7 +26,9 @@ void Worker::exchange_pulses() {
   }
   const nodes::PulseWatch::Changes changes = liveness_.tick(board.heard());
   for (const NodeId node : changes.silent) {
-    leaders_silent(node);
+    // Replicas whose timers run slowly have not counted this silence themselves.
+    const bool has_failed = slowdown_.is_active() && liveness_.grace_ticks(node) == 0;
+    has_failed ? leaders_down(node) : leaders_silent(node);
     wake_groups_with(node);
   }
   for (const NodeId node : changes.fresh) wake_groups_with(node);

@@ -182,13 +182,14 @@ size_t Worker::transfer_leadership_away() {
   // More transfers at once would keep the other nodes too busy to complete any of them.
   constexpr size_t kTransfersMax = 1'024;
   size_t busy = 0;
-  size_t leaders = 0;
+  size_t transfers = 0;
   for (Replica* replica : replicas_.in_order()) {
     const bool leads = replica->core().role() == raft::Role::kLeader;
-    const bool must_wait = leads && leaders >= kTransfersMax && !replica->needs_every_tick();
+    const bool must_wait = leads && transfers >= kTransfersMax && !replica->needs_every_tick();
     if (!must_wait && replica->transfer_leadership_away()) continue;
     ++busy;
-    leaders += leads ? 1 : 0;
+    if (leads && !must_wait && replica->core().status().transfer_target != raft::kNoReplica)
+      ++transfers;
   }
   return busy;
 }
