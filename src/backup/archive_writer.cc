@@ -70,9 +70,16 @@ Status ArchiveWriter::begin_again(std::string token) {
   return remove_pieces(storage_);
 }
 
+Status ArchiveWriter::check_unfinished() {
+  const Result<storage::Listing> listing = storage_.list("");
+  if (!listing) return listing.status();
+  if (!std::ranges::binary_search(listing->files, kListName)) return Status::ok();
+  return {StatusCode::kAlreadyExists, storage_.describe("") + " already holds a complete backup"};
+}
+
 /// The claim begins with the token of the plan, so the processes that have joined continue.
 Status ArchiveWriter::continue_after(const std::string& token) {
-  MR_RETURN_IF_ERROR(list_remains().status());
+  MR_RETURN_IF_ERROR(check_unfinished());
   const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
   if (claim.status().code() == StatusCode::kUnavailable) return claim.status();
   if (claim && *claim != token && !claim->starts_with(token + ".")) {
@@ -82,8 +89,8 @@ Status ArchiveWriter::continue_after(const std::string& token) {
   }
   token_ = token + "." + token_;
   MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
-  Status is_unfinished = list_remains().status();
-  if (!is_unfinished) (void)storage_.remove(kClaimName);
+  Status is_unfinished = check_unfinished();
+  if (is_unfinished.code() == StatusCode::kAlreadyExists) (void)storage_.remove(kClaimName);
   return is_unfinished;
 }
 
@@ -115,7 +122,8 @@ Status ArchiveWriter::check_claim() {
     return claim.status();
   }
   return {StatusCode::kConflict, "another backup has been started in " + storage_.describe("") +
-                                     ", so this one stops. Give each backup a location of its own"};
+                                     ", so this one stops. Verify that backup when it is complete, "
+                                     "and give each backup a location of its own"};
 }
 
 Result<std::unique_ptr<storage::FileWriter>> ArchiveWriter::create(const std::string& name) {
@@ -142,6 +150,11 @@ Result<bool> ArchiveWriter::has_files_of(const Archive& archive) {
   });
 }
 
+bool has_draft(storage::Storage& storage, const std::string& token) {
+  const Result<std::optional<Archive>> draft = ArchiveWriter(storage, token).read_draft();
+  return draft && draft->has_value();
+}
+
 Status ArchiveWriter::write_draft(const Archive& archive) {
   MR_RETURN_IF_ERROR(check_claim());
   return storage::write_small(storage_, draft_name(),
@@ -150,7 +163,10 @@ Status ArchiveWriter::write_draft(const Archive& archive) {
 
 Result<std::optional<Archive>> ArchiveWriter::read_draft() {
   const Result<std::string> draft = storage::read_small(storage_, draft_name(), kDraftBytesMax);
-  if (draft.status().code() == StatusCode::kUnavailable) return draft.status();
+  const StatusCode code = draft.status().code();
+  if (!draft && code != StatusCode::kNotFound && code != StatusCode::kCorruption) {
+    return draft.status();
+  }
   const std::string head = plan_of_token(token_) + "\n";
   if (!draft || !draft->starts_with(head)) return std::optional<Archive>();
   Result<Archive> archive = decode_archive(std::string_view(*draft).substr(head.size()));

@@ -50,6 +50,7 @@ class ArchiveWriter {
  private:
   /// The files that an interrupted backup has left.
   Result<std::vector<std::string>> list_remains();
+  Status check_unfinished();
   Result<bool> has_files_of(const Archive& archive);
   /// False if the writer that has replaced this one has discarded the files.
   bool may_be_continued(const Archive& archive);
@@ -59,5 +60,8 @@ class ArchiveWriter {
   bool is_owner_ = true;
   bool has_pieces_ = false;  ///< Found by list_remains().
 };
+
+/// True if the backup whose plan has this token can be finished without its snapshot.
+bool has_draft(storage::Storage& storage, const std::string& token);
 
 }  // namespace multiraft::backup

@@ -369,6 +369,7 @@ Status Restorer::check() {
     const size_t end = first_file_of(options_.share.number + 1);
     // The first share may have to load the files of all others.
     if (options_.share.number == 1 && end < archive_.files.size()) {
+      holes_ = std::make_shared<HoleFinder>(*options_.source);
       MR_RETURN_IF_ERROR(check_beginnings(
           env_, *options_.source, std::span(archive_.files).subspan(end), options_.progress));
     }

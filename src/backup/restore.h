@@ -230,6 +230,8 @@ class Restorer {
   uint64_t began_ms_ = 0;  ///< By the cluster's clock.
   std::atomic<bool> has_chosen_keys_ = false;
   std::atomic<uint64_t> expired_keys_ = 0;
+  /// Null unless this process may load files that only another share has checked.
+  std::shared_ptr<HoleFinder> holes_;
   bool has_groups_ = false;  ///< The groups exist, so keys may have been closed or loaded.
   // -- Set by connect_to_nodes().
   std::optional<NodeClients> nodes_;

@@ -103,12 +103,14 @@ void Restorer::warn_of_expired_keys() const {
 RowSource Restorer::rows_of(const ArchiveFile& file) {
   // The keys are counted while they are checked, unless the caller has done the checking.
   const RowObserver count = options_.is_checked ? key_counter() : nullptr;
-  return [source = options_.source, file, count](const RecordSink& sink) {
+  return [source = options_.source, file, count, holes = holes_,
+          number = file_numbers_.at(file.name)](const RecordSink& sink) {
     const RecordSink counting_sink = [&](const kv::Record& row) {
       count(file, row);
       return sink(row);
     };
-    return source->read(file, count ? counting_sink : sink).status();
+    const Result<StateSummary> read = source->read(file, count ? counting_sink : sink);
+    return read && holes ? holes->add(number, read->descriptor) : read.status();
   };
 }
 

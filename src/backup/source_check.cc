@@ -12,7 +12,26 @@ namespace {
 constexpr size_t kFilesAtOnce = 4;
 constexpr size_t kBeginningsAtOnce = 16;
 
+Status hole_error(const Source& source) {
+  return {StatusCode::kCorruption, source.describe() + ": the ranges do not cover the keyspace"};
+}
+
 }  // namespace
+
+Status HoleFinder::add(size_t file, const kv::RangeDescriptor& range) {
+  const Archive& archive = source_.archive();
+  if (!archive.files[file].name.starts_with("range-") || !archive.missing.empty()) {
+    return Status::ok();
+  }
+  const MutexLock lock(mutex_);
+  spans_[file] = {range.start, range.end};
+  const auto previous = spans_.find(file - 1);
+  const auto next = spans_.find(file + 1);
+  const bool has_hole = (previous != spans_.end() && previous->second.end != range.start) ||
+                        (next != spans_.end() && next->second.start != range.end) ||
+                        range.end.empty() != (file + 1 == archive.files.size());
+  return has_hole ? hole_error(source_) : Status::ok();
+}
 
 Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& source,
                                               const std::vector<ArchiveFile>& files,
@@ -57,11 +76,14 @@ Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Sour
   const Result<registry::RegistryView> registry = source.read_registry();
   if (!registry) return registry.status();
   const bool is_last = end == archive.files.size();
+  const size_t before = first > 0 ? 1 : 0;
   const std::vector<ArchiveFile> files(
-      archive.files.begin() + static_cast<ptrdiff_t>(first),
+      archive.files.begin() + static_cast<ptrdiff_t>(first - before),
       archive.files.begin() + static_cast<ptrdiff_t>(is_last ? end : end + 1));
   const RowObserver on_own_row = [&](const ArchiveFile& file, const kv::Record& row) {
-    if (on_row && (is_last || &file != &files.back())) on_row(file, row);
+    const bool is_neighbour =
+        (first > 0 && &file == &files.front()) || (!is_last && &file == &files.back());
+    if (on_row && !is_neighbour) on_row(file, row);
   };
   Result<std::vector<StateSummary>> summaries =
       check_files(env, source, files, progress, on_own_row);
@@ -69,17 +91,15 @@ Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Sour
   bool has_hole = false;
   std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
   if (first == 0 && registry->ranges().size() > 0) next_key = "";
-  if (first > 0 && !files.empty()) next_key = summaries->front().descriptor.start;
+  if (first > 0) next_key = summaries->front().descriptor.start;
   for (size_t i = 0; i < files.size(); ++i) {
     if (!files[i].name.starts_with("range-")) continue;
     const kv::RangeDescriptor& borders = (*summaries)[i].descriptor;
     has_hole |= next_key != borders.start;
     next_key = borders.end.empty() ? std::nullopt : std::optional(borders.end);
   }
-  if ((has_hole || (is_last && next_key)) && archive.missing.empty()) {
-    return Status(StatusCode::kCorruption,
-                  source.describe() + ": the ranges do not cover the keyspace");
-  }
+  if ((has_hole || (is_last && next_key)) && archive.missing.empty()) return hole_error(source);
+  summaries->erase(summaries->begin(), summaries->begin() + static_cast<ptrdiff_t>(before));
   summaries->resize(end - first);
   return summaries;
 }

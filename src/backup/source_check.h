@@ -2,16 +2,33 @@
 // Reads the files of a source, several at once, before anything depends on them.
 
 #include <functional>
+#include <map>
 #include <span>
 #include <vector>
 
 #include "backup/progress.h"
 #include "backup/source.h"
+#include "base/mutex.h"
+#include "multiraft/key_span.h"
 
 namespace multiraft::backup {
 
 /// Gets each row that is checked, on several threads at once.
 using RowObserver = std::function<void(const ArchiveFile&, const kv::Record&)>;
+
+/// Compares the boundaries of files that are read in any order. Any thread.
+class HoleFinder {
+ public:
+  explicit HoleFinder(const Source& source) : source_(source) {}
+
+  /// kCorruption if the file with this index does not fit to a neighbour that was added.
+  Status add(size_t file, const kv::RangeDescriptor& range);
+
+ private:
+  const Source& source_;
+  Mutex mutex_;
+  std::map<size_t, KeySpan> spans_ MR_GUARDED_BY(mutex_);
+};
 
 /// The summaries of `files`, in their order.
 Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& source,
@@ -24,7 +41,7 @@ Status check_beginnings(env::Environment& env, Source& source, std::span<const A
                         const Progress& progress);
 
 /// Like check_source(), but reads only the files from `first` up to `end`, and returns their
-/// summaries. It also reads the next file, so that a hole between two such runs is found.
+/// summaries. It also reads their two neighbours, so that a hole between runs is found by both.
 Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Source& source,
                                                      size_t first, size_t end,
                                                      const Progress& progress,

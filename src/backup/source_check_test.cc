@@ -61,8 +61,23 @@ TEST_F(RunOfFilesTest, CompleteRuns_ObserveEachRowOnce) {
   EXPECT_EQ(rows_, 4);
 }
 
-TEST_F(RunOfFilesTest, HoleBetweenTwoRuns_IsFoundByTheFirst) {
-  EXPECT_EQ(check({{"", "b"}, {"b", "c"}, {"d", ""}}, 1, 3), StatusCode::kCorruption);
+TEST_F(RunOfFilesTest, HoleBetweenTwoRuns_IsFoundByBoth) {
+  const std::vector<KeySpan> spans = {{"", "b"}, {"b", "c"}, {"d", ""}};
+  EXPECT_EQ(check(spans, 1, 3), StatusCode::kCorruption);
+  EXPECT_EQ(check(spans, 3, 4), StatusCode::kCorruption);
+}
+
+TEST(HoleFinder, Hole_IsFoundWithItsSecondNeighbour_InAnyOrder) {
+  SpanSource source({{"", "b"}, {"b", "c"}, {"d", "e"}, {"e", "f"}});
+  HoleFinder finder(source);
+  const auto add = [&](size_t file) {
+    const auto read = source.read(source.archive().files[file], [](auto&) { return Status::ok(); });
+    return finder.add(file, read->descriptor).code();
+  };
+  EXPECT_EQ(add(3), StatusCode::kOk);
+  EXPECT_EQ(add(1), StatusCode::kOk);
+  EXPECT_EQ(add(2), StatusCode::kCorruption);
+  EXPECT_EQ(add(4), StatusCode::kCorruption) << "the last keys are missing";
 }
 
 TEST_F(RunOfFilesTest, MissingEnd_IsFoundByTheLastRun) {

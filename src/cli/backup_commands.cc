@@ -119,6 +119,10 @@ void show(Session& session, const backup::Archive& archive) {
   show(session, archive, std::move(files));
 }
 
+constexpr const char* kContinueAdvice =
+    "the saved ranges are kept. To finish this backup, run the command again with --continue "
+    "within five minutes";
+
 Exit run_save(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
@@ -142,7 +146,10 @@ Exit run_save(Session& session, const Arguments& arguments) {
     return snapshots.holder().take({}, taken);
   };
   options.release_snapshot = [&] { snapshots.holder().release(); };
-  options.on_divided = [&] { snapshots.holder().keep_at_close(); };
+  options.on_divided = [&] {
+    snapshots.holder().keep_at_close();
+    snapshots.say_after_signal(kContinueAdvice);
+  };
   options.progress = progress_of(session);
   backup::Clients clients = clients_of(session);
   backup::Saver saver(clients, **files, std::move(options));
@@ -154,12 +161,11 @@ Exit run_save(Session& session, const Arguments& arguments) {
   const auto saved = arguments.has("continue")
                          ? continue_save(session, **files, saver, snapshots.holder())
                          : saver.run();
+  snapshots.say_after_signal(nullptr);
   const bool is_replaced = saved.status().code() == StatusCode::kConflict;
   if (!saved && !is_replaced && saver.plan()) {
     session.show_progress("");
-    session.complain(
-        "the saved ranges are kept. To finish this backup, run the command again with --continue "
-        "within five minutes");
+    session.complain(kContinueAdvice);
   } else if (!saved && !is_replaced) {
     snapshots.holder().release();
   }

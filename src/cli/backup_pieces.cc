@@ -40,6 +40,7 @@ Result<backup::Archive> continue_save(Session& session, storage::Storage& files,
   MR_RETURN_IF_ERROR(saver.check_cluster(*plan));
   if (const client_api::MaybeFailure failure = snapshots.adopt(plan->snapshot)) {
     if (!client_api::is_history_gone(*failure)) return client_api::status_of(*failure);
+    if (backup::has_draft(files, plan->token)) return saver.resume(std::move(*plan));
     session.complain("the snapshot of the interrupted backup has expired, so it begins again");
     return saver.run();
   }

@@ -86,7 +86,8 @@ Status check_backup_directory(const Arguments& arguments) {
   if (is_remote_address(typed)) {
     return invalid_location(
         "it is a URL or a remote address, but only directories and s3://BUCKET/PREFIX are "
-        "supported. Give an S3-compatible server with --s3-endpoint; if a directory really has "
+        "supported. For the HOST:/PATH of backup status, run the command on that host with only "
+        "/PATH. Give an S3-compatible server with --s3-endpoint; if a directory really has "
         "this name, put ./ before the path");
   }
   // Otherwise a forgotten s3:// would leave the backup on this machine.

@@ -1,5 +1,6 @@
 #include "cli/snapshot_use.h"
 
+#include <cstdio>
 #include <utility>
 
 #include "base/base64.h"
@@ -85,6 +86,10 @@ Exit explain_failure(Session& session, client_api::Failure failure) {
 CommandSnapshots::CommandSnapshots(Session& session, bool is_backup)
     : holder_(session.another_client(), session.environment(),
               snapshot_options(session, is_backup)),
-      cleanup_(session.environment(), [this] { holder_.close(); }) {}
+      cleanup_(session.environment(), [this] {
+        holder_.close();
+        // Session::complain() would wait for this function.
+        if (const char* const text = last_words_) std::fprintf(stderr, "multiraftctl: %s\n", text);
+      }) {}
 
 }  // namespace multiraft::cli

@@ -1,6 +1,7 @@
 #pragma once
 // What the commands share that read at a snapshot of the keyspace.
 
+#include <atomic>
 #include <string>
 
 #include "backup/snapshot_holder.h"
@@ -39,9 +40,12 @@ class CommandSnapshots {
   ~CommandSnapshots() { holder_.close(); }
 
   backup::SnapshotHolder& holder() { return holder_; }
+  /// `text` is static, or null.
+  void say_after_signal(const char* text) { last_words_ = text; }
 
  private:
   backup::SnapshotHolder holder_;
+  std::atomic<const char*> last_words_ = nullptr;
   const ExitCleanup cleanup_;
 };
 

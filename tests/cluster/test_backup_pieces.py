@@ -24,7 +24,8 @@ def put_all(node, value):
 
 
 def values(node):
-    return {key: item.value for key, item in read_items(node, SHARDED).items()}
+    """A restore point may fall between the put and the deletion of Location.next_point()."""
+    return {key: item.value for key, item in read_items(node, SHARDED).items() if key != "tick"}
 
 
 def restored_values(new_cluster, location):
@@ -106,6 +107,21 @@ def test_KilledSave_WithoutItsSnapshot_KeepsNoneOfItsRanges(new_cluster, source,
     ctl(source, "backup", "save", tmp_path / "b", *flags)
     assert_has_only_listed_files(source, tmp_path / "b")
     assert restored_values(new_cluster, tmp_path / "b") == values(source)
+
+
+def test_InterruptedSave_NamesTheFlagThatContinuesIt_WhichIgnoresAStrayFile(source, tmp_path):
+    downloads = Downloads(free=20)
+    with proxy(source, downloads) as front:
+        with start_ctl(front, "save", tmp_path / "b", "--parallel", 1) as command:
+            assert downloads.is_holding.wait(60)
+            command.terminate()
+            assert "--continue" in command.stderr.read()
+        downloads.may_go_on.set()
+    (tmp_path / "b/nohup.out").touch()
+    downloads = Downloads()
+    with proxy(source, downloads) as front:
+        ctl(front, "backup", "save", tmp_path / "b", "--continue")
+    assert len(downloads.ranges) == RANGES - 20
 
 
 def test_KilledSave_IsNotContinuedFromAnotherCluster(new_cluster, source, tmp_path):

@@ -60,7 +60,8 @@ def node(new_cluster):
     return node
 
 
-def test_LateManifest_LeavesTheBackupOfItsSuccessor(node, tmp_path):
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_LateManifest_LeavesTheBackupOfItsSuccessor(node, tmp_path, has_expired):
     def delay(front, path):
         return front.hold(error_response(503, "SlowDown")) if path.endswith("MANIFEST") else None
 
@@ -70,6 +71,8 @@ def test_LateManifest_LeavesTheBackupOfItsSuccessor(node, tmp_path):
         second = location_at(quick, tmp_path, "second")
         with subprocess.Popen(command, env=slow.environment(), stdout=subprocess.DEVNULL) as first:
             assert slow.is_holding.wait(60)
+            for snapshot in snapshots(node) if has_expired else []:
+                assert node.ask("DELETE", f"/v1/snapshots/{snapshot['id']}").status == 204
             second.run(node, "save", "--continue")
             slow.may_go_on.set()
         assert (first.returncode, quick.ranges) == (4, 0)

@@ -48,7 +48,9 @@ bool Archiver::adopt(UnfinishedBase base) {
   if (is_too_old || record.is_damaged() || base.plan.archive.epoch != place_.epoch) {
     return false;
   }
-  if (const client_api::MaybeFailure failure = snapshots_.adopt(base.plan.snapshot)) {
+  const client_api::MaybeFailure failure = snapshots_.adopt(base.plan.snapshot);
+  const auto directory = storage::subdirectory(place_.storage, base_directory(base.id));
+  if (failure && !backup::has_draft(*directory, base.plan.token)) {
     place_.options.log("cannot continue the unfinished base: " +
                        client_api::status_of(*failure).message());
     return false;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "backup/archive.h"
+#include "backup/piece_plan.h"
 
 namespace multiraft::agent {
 namespace {
@@ -169,6 +170,10 @@ std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept) {
 
 Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
   if (!obsolete.marker.empty()) MR_RETURN_IF_ERROR(storage.remove(obsolete.marker));
+  if (obsolete.kind == Obsolete::Kind::kUnfinished) {
+    // The plan goes first, so that no agent continues a base whose files are being removed.
+    MR_RETURN_IF_ERROR(storage.remove_tree(obsolete.directory + "/" + backup::kPiecesDirectory));
+  }
   if (obsolete.is_archive) {
     MR_RETURN_IF_ERROR(storage.remove(obsolete.directory + "/" + std::string(backup::kListName)));
   }
