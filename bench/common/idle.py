@@ -5,6 +5,9 @@ import time
 import harness
 import load
 
+# After a restore of 10 GiB per node, two minutes were not enough on two cores.
+COMPACTION_SECONDS_MAX = 1800
+
 
 def wait_until_idle(pids: list[int]) -> None:
     def is_idle() -> bool:
@@ -12,4 +15,4 @@ def wait_until_idle(pids: list[int]) -> None:
         time.sleep(0.3)
         return bool(load.cpu_seconds(pids) - before < 0.03)
 
-    harness.eventually(is_idle, "compactions end", load.SLOW_REQUEST_S)
+    harness.eventually(is_idle, "compactions end", COMPACTION_SECONDS_MAX)
