@@ -89,6 +89,10 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
   }
 
   void take(SpanCommand command, RangeReply reply) {
+    if (!failure_ && !reply.is_ok() && may_repeat(command, reply.error())) {
+      open_.push_back(std::move(command));
+      return pause();
+    }
     // The range has executed only the first piece of a fence's writes.
     if (reply.is_ok() && !outcome_of(reply).results.empty()) {
       reply.border = outcome_of(reply).results.front().value.view();
@@ -99,10 +103,7 @@ class SpanSender : public std::enable_shared_from_this<SpanSender> {
       open_.push_back(std::move(command));
     }
     if (failure_) return;
-    if (!reply.is_ok() && may_repeat(command, reply.error())) {
-      open_.push_back(std::move(command));
-      pause();
-    } else if (!reply.is_ok()) {
+    if (!reply.is_ok()) {
       service::Error error = reply.error();
       // The command may be repeated, so its caller need not know whether it was applied.
       if (error.code == StatusCode::kUnknownOutcome) error.code = StatusCode::kUnavailable;
