@@ -18,6 +18,14 @@ constexpr int64_t kLastingLagFactor = 2;
 constexpr int64_t kHandOverElections = 3;
 constexpr int64_t kHandOverPauseElectionsMax = 30;
 
+/// Such a replica gets no more changes. It stays if its node cannot record the removal, for example
+/// on a full disk.
+bool has_been_removed(const raft::ConfState& conf, ReplicaId replica) {
+  return !conf.empty() && !std::ranges::contains(conf.voters, replica) &&
+         !std::ranges::contains(conf.voters_outgoing, replica) &&
+         !std::ranges::contains(conf.learners, replica);
+}
+
 }  // namespace
 
 // -- Replicas that are behind.
@@ -30,7 +38,7 @@ bool Replica::follows() const {
 // replica may never hear of a leader again, for example because it cannot apply its own removal.
 bool Replica::lags_by(int64_t ns) const {
   if (core_->role() == raft::Role::kLeader) return false;
-  if (stalled()) return true;
+  if (stalled() || has_been_removed(core_->conf_state(), replica())) return true;
   return follows() && lag_.lag_ns(services_.now(), services_.options().lag_ns_max()) >= ns;
 }
 
