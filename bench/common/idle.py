@@ -5,7 +5,7 @@ import time
 import harness
 import load
 
-# After a restore of 10 GiB per node, two minutes were not enough on two cores.
+# Compactions continue for minutes after a large restore.
 COMPACTION_SECONDS_MAX = 1800
 
 

@@ -175,7 +175,7 @@ Result<std::optional<Archive>> ArchiveWriter::read_draft() {
   return *is_whole ? std::optional(std::move(*archive)) : std::nullopt;
 }
 
-/// In doubt, the list stays. A list without its files is found by any check.
+/// If the listing fails, the manifest is kept, because every check notices missing files.
 bool ArchiveWriter::may_be_continued(const Archive& archive) {
   const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
   if (claim && plan_of_token(*claim) != plan_of_token(token_)) return false;

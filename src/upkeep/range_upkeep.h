@@ -54,7 +54,8 @@ class RangeUpkeep {
   RangeMeter meter_;
   host::NodeHost* host_ = nullptr;
   cluster::Controller* controller_ = nullptr;
-  std::shared_ptr<const registry::RegistryView> listed_view_;  ///< What the sizer has been told.
+  /// The registry at the last call of changed_ranges().
+  std::shared_ptr<const registry::RegistryView> listed_view_;
   Counter splits_by_size_;
   Counter splits_by_load_;
   std::unique_ptr<RangeSizer> sizer_;

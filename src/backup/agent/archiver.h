@@ -100,7 +100,8 @@ class Archiver {
   Mutex mutex_;
   Condition changed_;
   bool stops_ MR_GUARDED_BY(mutex_) = false;
-  bool continues_base_ MR_GUARDED_BY(mutex_) = false;  ///< That of an earlier turn.
+  /// True while this agent completes a base that an earlier agent has begun.
+  bool continues_base_ MR_GUARDED_BY(mutex_) = false;
   ChainPlanner planner_ MR_GUARDED_BY(mutex_);
   SnapshotRequest* request_ MR_GUARDED_BY(mutex_) = nullptr;
 

@@ -199,8 +199,9 @@ class Replica {
   EngineLane* lane = nullptr;  ///< The lane of its engine; null in some tests.
 
  private:
-  /// Tells it of the worker's last pause first, so that a pause need not visit every replica.
+  /// Applies the worker's last pause to contact_, so that a pause need not visit every replica.
   LeaderContact& contact();
+
   struct PendingConfChange {
     LogIndex index;
     Term term;

@@ -288,7 +288,7 @@ class MergedWatch final : public ChangeStream {
   bool has_unreported_updates_ = true;
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;
-  /// Their pause has ended. Unless this is empty, run_due_steps() is running or will run.
+  /// The steps whose pause has ended. Unless this is empty, run_due_steps() is running or will run.
   std::deque<std::pair<void (MergedWatch::*)(PartAt), PartAt>> due_steps_;
   bool will_wake_ = false;
   bool is_checking_leader_ = false;
