@@ -25,7 +25,7 @@ def put_all(node, value):
 
 def values(node):
     """A restore point may fall between the put and the deletion of Location.next_point()."""
-    return {key: item.value for key, item in read_items(node, SHARDED).items() if key != "tick"}
+    return {key: item.value for key, item in read_items(node, SHARDED).items() if key != b"tick"}
 
 
 def restored_values(new_cluster, location):
