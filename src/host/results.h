@@ -57,6 +57,8 @@ struct ReadPermit {
   /// Clients that stay, such as watches, are better served by another member: the replica has
   /// stopped, or it knows a leader but is stalled or has been behind for a while.
   bool is_weak = false;
+  /// A leader has committed more than its log has, or it is installing a snapshot.
+  bool lacks_entries = false;
 };
 
 /// A replica as it is now. The pointers are valid until the current task ends.

@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/coverage.h"
 #include "base/field_codec.h"
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
@@ -127,6 +128,12 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
   if (is_range_group(group) && !range.owns(request.key, request.keys_end())) {
     return reply_on(executor_, std::move(done), {range_moved()});
+  }
+  if (!request.from && permit.lacks_entries && mode == host::ReadMode::kLocal) {
+    // The watch would begin so far in the past that no other member might be able to continue it.
+    MR_COVERAGE("service: a new watch waits until its replica has caught up");
+    return find_watch(patience, host::ReadMode::kLinearizable, group, std::move(request),
+                      std::move(wake), std::move(done));
   }
   if (request.from > revision) {
     // This replica may only lag. But a position that is still ahead after a linearizable read comes

@@ -306,6 +306,7 @@ void Replica::serve(PendingRead read) {
   permit.leader = core_->leader();
   permit.is_stuck = is_stuck();
   permit.is_weak = announced_.is_weak && is_weak();
+  permit.lacks_entries = leader_commit_ > core_->last_index() || install_.under_way();
   read.done(permit);
 }
 
