@@ -45,7 +45,7 @@ mr_test(host_test REBINDS_PORTS
           worker/worker_count_test.cc replica/write_pace_test.cc
           replica/replica_backlog_test.cc replica/lag_gauge_test.cc worker/spreading_test.cc
           worker/log_merge_test.cc worker/wake_queue_test.cc
-          worker/tick_slowdown_test.cc
+          worker/tick_slowdown_test.cc replica/transfer_pauses_test.cc
   DEPS mr_host_testing)
 
 # Whole hosts on simulated machines, whose processes end and start again.

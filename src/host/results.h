@@ -100,6 +100,9 @@ struct ReplicaStatus {
   /// It is installing a snapshot. `raft` and `last_index` already show that snapshot, although the
   /// installation can still fail. `last_term` is that of the former log.
   bool is_installing = false;
+  /// The members that a repeated transfer of leadership must leave out for now, because one has
+  /// failed, and each failure stops writes for an election timeout. Sorted.
+  std::vector<ReplicaId> paused_successors;
 };
 
 /// How far a replica has come and, if it leads, how far its members have.

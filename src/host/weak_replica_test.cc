@@ -6,6 +6,7 @@
 #include <array>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "host/testing/sim_hosts.h"
 #include "host/worker/worker_count.h"
@@ -82,6 +83,21 @@ TEST_F(WeakReplicaTest, NodeWithoutSpaceThatLeadsLater_HandsOverAgain) {
     EXPECT_TRUE(hosts_.put(0, "k", "v").is_ok());
     EXPECT_FALSE(hosts_.leads(1));
   }
+}
+
+TEST_F(WeakReplicaTest, MemberThatDoesNotTakeOver_IsLeftOutForAWhile) {
+  const ReplicaId member = ReplicaId::make(NodeId(2), 1);
+  hosts_.cut(0, 1, true);
+  hosts_.cut(1, 2, true);
+  hosts_.host(0).transfer_leadership(SimHosts::kGroup, member);
+  ASSERT_TRUE(hosts_.until([&] { return hosts_.status(0).raft.transfer_target == member; }));
+  EXPECT_FALSE(std::ranges::contains(hosts_.status(0).paused_successors, member));
+  ASSERT_TRUE(hosts_.until([&] { return hosts_.status(0).raft.transfer_target != member; }));
+  EXPECT_EQ(hosts_.status(0).paused_successors.size(), SimHosts::kNodes);
+  hosts_.pass(SimHosts::kElectionNs * 2 / 3);
+  EXPECT_EQ(hosts_.status(0).paused_successors, std::vector{member});
+  hosts_.pass(2 * SimHosts::kElectionNs);
+  EXPECT_TRUE(hosts_.status(0).paused_successors.empty());
 }
 
 TEST_F(WeakReplicaTest, MajorityWithoutSpace_RefusesPutsThroughEveryNode_ButNotDeletions) {

@@ -1,6 +1,7 @@
 #pragma once
 // The data types of the consensus core: entries, hard state, configurations, messages.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -63,6 +64,11 @@ struct ConfState {
   bool auto_leave = false;
 
   bool empty() const { return *this == ConfState{}; }
+  /// False for an empty configuration, which is not known yet.
+  bool excludes(ReplicaId id) const {
+    return !empty() && !std::ranges::contains(voters, id) &&
+           !std::ranges::contains(voters_outgoing, id) && !std::ranges::contains(learners, id);
+  }
   friend bool operator==(const ConfState&, const ConfState&) = default;
 };
 

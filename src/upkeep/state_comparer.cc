@@ -112,15 +112,20 @@ void StateComparer::hand_over_if_wrong() {
   view->for_each_group([&](const registry::GroupRecord& group) {
     if (registry::trust_in(*view, group.id, options_.node) != registry::ReplicaTrust::kWrong)
       return;
-    const auto heir = std::ranges::find_if(group.members, [&](const registry::MemberRecord& m) {
-      return m.voter && m.confirmed && !m.leaving && !m.is_suspect &&
-             host_->transport().contact(m.replica.node()).alive(clock_->now(), kArbiterSilenceNs);
-    });
-    if (heir == group.members.end()) return;
-    auto transfer = [this, id = group.id, to = heir->replica](const auto& status) {
-      if (status && status->raft.soft_state.role == raft::Role::kLeader) {
-        host_->transfer_leadership(id, to);
+    std::vector<ReplicaId> heirs;
+    for (const registry::MemberRecord& m : group.members) {
+      if (m.voter && m.confirmed && !m.leaving && !m.is_suspect &&
+          host_->transport().contact(m.replica.node()).alive(clock_->now(), kArbiterSilenceNs)) {
+        heirs.push_back(m.replica);
       }
+    }
+    if (heirs.empty()) return;
+    auto transfer = [this, id = group.id, heirs](const auto& status) {
+      if (!status || status->raft.soft_state.role != raft::Role::kLeader) return;
+      const auto heir = std::ranges::find_if(heirs, [&](ReplicaId each) {
+        return !std::ranges::contains(status->paused_successors, each);
+      });
+      if (heir != heirs.end()) host_->transfer_leadership(id, *heir);
     };
     host_->status(group.id, *executor_, if_alive(lifetime_, transfer));
   });

@@ -39,6 +39,7 @@ Successor successor_of(const host::ReplicaStatus& status, const registry::Regist
     if (!may_lead(view, member.id.node())) continue;
     successor.exists = true;
     if (!member.recent_active || member.match_index + kBehindMax < status.last_index) continue;
+    if (contains(status.paused_successors, member.id)) continue;
     if (host::is_better_successor(status.group, member, best)) best = &member;
   }
   if (best != nullptr) successor.best = best->id;

@@ -48,8 +48,8 @@ std::map<NodeId, std::string_view> zones_of(const registry::RegistryView& view,
 
 /// The next step for this registry record and this status of the replica.
 Step step_for(const registry::RegistryView& view, const registry::GroupRecord& record,
-              const raft::RaftStatus& raft, LogIndex last_index,
-              std::optional<std::vector<NodeId>> answered) {
+              const host::ReplicaStatus& status, std::optional<std::vector<NodeId>> answered) {
+  const raft::RaftStatus& raft = status.raft;
   GroupFacts facts;
   facts.group = record.id;
   facts.zones = zones_of(view, record);
@@ -63,7 +63,8 @@ Step step_for(const registry::RegistryView& view, const registry::GroupRecord& r
   facts.answered = std::move(answered);
   facts.leader = raft.id;
   facts.conf = raft.conf_state;
-  facts.last_index = last_index;
+  facts.last_index = status.last_index;
+  facts.paused_successors = status.paused_successors;
   facts.members = raft.members;
   return next_step(record.members, facts);
 }
@@ -165,7 +166,7 @@ void MembershipReconciler::first_look(GroupId group, const Result<host::ReplicaS
   const bool choose = group == registry::kRegistryGroup &&
                       registry_voters_.choose(*record, status->raft, {}).has_value();
   if (!choose) {
-    const Step step = step_for(*view, *record, status->raft, status->last_index, {});
+    const Step step = step_for(*view, *record, *status, {});
     if (step.kind == StepKind::kNothing) return finish(group, Next::kDone);
     if (step.kind == StepKind::kWait) return finish(group, Next::kWait);
   }
@@ -209,7 +210,7 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
         return report(group, registry::MemberConfirmed{group, id, ids == &conf.voters});
       }
     }
-    const Step step = step_for(*view, *record, status->raft, status->last_index, answered);
+    const Step step = step_for(*view, *record, *status, answered);
     if (changes_voters(step) && !answered) {
       return ask_members(group, term, status->raft.conf_state);
     }

@@ -23,7 +23,7 @@ class Planner {
       for (const bool drained : {false, true}) {
         for (const ReplicaId id : conf_.voters) {
           if (is_drained(id) != drained) continue;
-          if (wanted_voter(id) && caught_up(id)) return {StepKind::kTransfer, id, {}};
+          if (could_lead(id)) return {StepKind::kTransfer, id, {}};
         }
       }
       return {StepKind::kWait, {}, {}};
@@ -71,6 +71,9 @@ class Planner {
     const raft::MemberProgress* progress = progress_of(id);
     return progress && live(id) && progress->state == raft::ProgressState::kReplicate &&
            progress->match_index + kCaughtUpEntries >= facts_.last_index;
+  }
+  bool could_lead(ReplicaId id) const {
+    return wanted_voter(id) && caught_up(id) && !contains(facts_.paused_successors, id);
   }
   size_t live_among(const std::vector<ReplicaId>& ids) const {
     return static_cast<size_t>(
@@ -167,8 +170,7 @@ class Planner {
 
   /// True if `id` could lead once it votes, and could then take the vote from this leader.
   bool could_take_over(ReplicaId id) const {
-    return id != facts_.leader && wanted_voter(id) && caught_up(id) &&
-           !contains(target(id), facts_.leader);
+    return id != facts_.leader && could_lead(id) && !contains(target(id), facts_.leader);
   }
 
   /// The learner that must not vote beside this leader, which has to leave: their zone would have

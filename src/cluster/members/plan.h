@@ -67,6 +67,8 @@ struct GroupFacts {
   std::map<NodeId, std::string_view> zones = {};
   /// The members for which registry::is_lost() holds, sorted.
   std::vector<ReplicaId> lost = {};
+  /// As in host::ReplicaStatus.
+  std::vector<ReplicaId> paused_successors = {};
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.

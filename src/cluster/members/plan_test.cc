@@ -55,6 +55,10 @@ class View {
     facts_.may_stay.push_back(r(n));
     return *this;
   }
+  View& failed_to_take_over(uint32_t n) {
+    facts_.paused_successors.push_back(r(n));
+    return *this;
+  }
   View& zones() {
     facts_.zones = three_zones();
     return *this;
@@ -341,6 +345,14 @@ TEST(Plan, LeaderThatIsToGo_HandsOverToACaughtUpVoter) {  // trap 26
   EXPECT_EQ(View(1, {1, 2, 3}).behind(2).next(wanted), (Step{StepKind::kTransfer, r(3), {}}));
   EXPECT_EQ(View(2, {1, 2, 3}).next(wanted), (Step{StepKind::kRemove, r(1), {}}));
   EXPECT_EQ(View(1, {1, 2, 3}).dead(2).dead(3).next(wanted).kind, StepKind::kWait);
+}
+
+TEST(Plan, LeaderThatIsToGo_LeavesOutVotersThatHaveFailedToTakeOver) {
+  const std::vector<registry::MemberRecord> wanted{leaving(1), voter(2), voter(3)};
+  EXPECT_EQ(View(1, {1, 2, 3}).failed_to_take_over(2).next(wanted).replica, r(3));
+  EXPECT_EQ(View(1, {1, 2, 3}).failed_to_take_over(3).next(wanted).replica, r(2));
+  EXPECT_EQ(View(1, {1, 2, 3}).failed_to_take_over(2).failed_to_take_over(3).next(wanted).kind,
+            StepKind::kWait);
 }
 
 TEST(Plan, LeaderThatIsToGo_StaysWhileNoOtherLeaderCouldLetItGo) {

@@ -45,6 +45,11 @@ ReplicaStatus Replica::status() const {
   status.is_weak = is_weak();
   status.stopped = stop_.why.message();
   status.is_installing = install_.under_way();
+  for (const raft::MemberProgress& member : status.raft.members) {
+    if (member.id != status.raft.transfer_target && is_paused_successor(member.id)) {
+      status.paused_successors.push_back(member.id);
+    }
+  }
   return status;
 }
 
@@ -108,7 +113,8 @@ bool Replica::transfer_leadership_away() {
     if (member.learner || member.id == replica()) continue;
     const NodeId node = member.id.node();
     // A member without disk space would pass the leadership on, as a drained one does.
-    const bool is_drained = services_.options().is_drained(node) || has_low_disk(member.id);
+    const bool is_drained = services_.options().is_drained(node) || has_low_disk(member.id) ||
+                            transfer_pauses_.is_paused(core_->term(), member.id, services_.now());
     has_willing |= !is_drained && services_.is_connected(node);
     const raft::MemberProgress*& rival = is_drained ? best_drained : best;
     if (member.recent_active && is_better_successor(id(), member, rival)) rival = &member;
@@ -287,8 +293,20 @@ void Replica::change_membership(Term term, raft::ConfChange change, Callback<voi
 }
 
 void Replica::transfer_leadership(ReplicaId to) {
+  const bool is_under_way = core_->status().transfer_target == to;
   core_->transfer_leadership(to);
+  if (!is_under_way && core_->status().transfer_target == to) {
+    transfer_pauses_.note_attempt(core_->term(), to, services_.now(),
+                                  services_.options().election_ns);
+  }
   services_.activate(*this);
+}
+
+/// It also holds for the target of a transfer that is still under way.
+bool Replica::is_paused_successor(ReplicaId member) const {
+  const env::MonotonicTime now = services_.now();
+  return transfer_pauses_.are_all_paused(core_->term(), now) ||
+         transfer_pauses_.is_paused(core_->term(), member, now);
 }
 
 void Replica::retry_reads() {

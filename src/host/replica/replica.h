@@ -24,6 +24,7 @@
 #include "host/replica/replica_lease.h"
 #include "host/replica/replica_storage.h"
 #include "host/replica/requests.h"
+#include "host/replica/transfer_pauses.h"
 #include "host/replica/write_pace.h"
 #include "host/replica/write_queue.h"
 #include "host/results.h"
@@ -316,6 +317,7 @@ class Replica {
   /// kNoSpace unless a majority of the voters has disk space.
   Status check_space_of_voters() const;
   void hand_over_for_space();
+  bool is_paused_successor(ReplicaId member) const;
   /// Removes the waiting writes for which there is no space. Returns those that wait for another
   /// leader, and refuses the others.
   std::vector<PendingWrite> take_growing_without_space();
@@ -384,9 +386,9 @@ class Replica {
   struct SpaceHandOver {
     Term term;
     env::MonotonicTime since;
-    env::MonotonicTime next_attempt;
   };
   std::optional<SpaceHandOver> space_hand_over_;
+  TransferPauses transfer_pauses_;
   LogIndex leader_commit_;  ///< The highest commit index that a leader has sent.
 
   AppendTracker appends_;

@@ -16,15 +16,6 @@ namespace {
 constexpr int64_t kLastingLagFactor = 2;
 /// How long writes wait for a leader with space. It allows for one transfer that fails.
 constexpr int64_t kHandOverElections = 3;
-constexpr int64_t kHandOverPauseElectionsMax = 30;
-
-/// Such a replica gets no more changes. It stays if its node cannot record the removal, for example
-/// on a full disk.
-bool has_been_removed(const raft::ConfState& conf, ReplicaId replica) {
-  return !conf.empty() && !std::ranges::contains(conf.voters, replica) &&
-         !std::ranges::contains(conf.voters_outgoing, replica) &&
-         !std::ranges::contains(conf.learners, replica);
-}
 
 }  // namespace
 
@@ -38,7 +29,8 @@ bool Replica::follows() const {
 // replica may never hear of a leader again, for example because it cannot apply its own removal.
 bool Replica::lags_by(int64_t ns) const {
   if (core_->role() == raft::Role::kLeader) return false;
-  if (stalled() || has_been_removed(core_->conf_state(), replica())) return true;
+  // A removed replica stays if its node cannot record the removal, for example on a full disk.
+  if (stalled() || core_->conf_state().excludes(replica())) return true;
   return follows() && lag_.lag_ns(services_.now(), services_.options().lag_ns_max()) >= ns;
 }
 
@@ -102,15 +94,15 @@ void Replica::hand_over_for_space() {
     return space_hand_over_.reset();
   const env::MonotonicTime now = services_.now();
   if (!space_hand_over_ || space_hand_over_->term != core_->term()) {
-    space_hand_over_ = {core_->term(), now, now};
+    space_hand_over_ = {core_->term(), now};
   }
-  if (now < space_hand_over_->next_attempt || only_voter()) return;
+  if (only_voter()) return;
   const raft::RaftStatus status = core_->status();
   const auto& is_drained = services_.options().is_drained;
   const raft::MemberProgress* best = nullptr;
   for (const raft::MemberProgress& member : status.members) {
     if (member.learner || has_low_disk(member.id) || !services_.is_connected(member.id.node()) ||
-        member.state != raft::ProgressState::kReplicate) {
+        member.state != raft::ProgressState::kReplicate || is_paused_successor(member.id)) {
       continue;
     }
     const bool is_tie = !best || is_drained(best->id.node()) == is_drained(member.id.node());
@@ -121,12 +113,6 @@ void Replica::hand_over_for_space() {
   if (best == nullptr || status.transfer_target != raft::kNoReplica) return;
   MR_COVERAGE("leadership offered over a full disk");
   transfer_leadership(best->id);
-  // A transfer that fails stops all writes for an election timeout, including the deletions that
-  // would free space. So the pauses between attempts grow.
-  const int64_t election_ns = services_.options().election_ns;
-  space_hand_over_->next_attempt =
-      now + std::clamp(now - space_hand_over_->since, election_ns * 3 / 2,
-                       kHandOverPauseElectionsMax * election_ns);
 }
 
 std::vector<PendingWrite> Replica::take_growing_without_space() {

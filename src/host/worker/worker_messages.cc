@@ -77,9 +77,7 @@ void Worker::deliver(NodeId from, wire::GroupMessage message) {
     starting_.messages.add(from, std::move(message), now());
     return;
   }
-  const raft::ConfState& conf = to->core().conf_state();
-  auto has = [&](const std::vector<ReplicaId>& ids) { return contains(ids, inner.from); };
-  if (!conf.empty() && !has(conf.voters) && !has(conf.learners) && !has(conf.voters_outgoing)) {
+  if (to->core().conf_state().excludes(inner.from)) {
     // Not a member as far as known here: removed, or too new for this replica to know.
     listener().on_stray_message(message.group, from, inner.from, inner.to);
   }
