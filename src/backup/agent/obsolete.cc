@@ -168,11 +168,14 @@ std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept) {
   return obsolete;
 }
 
-Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
+Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete,
+                       const std::function<Status()>& confirm_turn) {
   if (!obsolete.marker.empty()) MR_RETURN_IF_ERROR(storage.remove(obsolete.marker));
   if (obsolete.kind == Obsolete::Kind::kUnfinished) {
     // The plan goes first, so that no agent continues a base whose files are being removed.
     MR_RETURN_IF_ERROR(storage.remove_tree(obsolete.directory + "/" + backup::kPiecesDirectory));
+    // If this agent was frozen before that, a successor may have read the plan and finished it.
+    if (confirm_turn) MR_RETURN_IF_ERROR(confirm_turn());
   }
   if (obsolete.is_archive) {
     MR_RETURN_IF_ERROR(storage.remove(obsolete.directory + "/" + std::string(backup::kListName)));

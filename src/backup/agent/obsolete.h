@@ -4,6 +4,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,9 @@ inline constexpr size_t kInterimSetsKept = 480;
 /// The interim sets before the newest `kept`, from old to new. Those stay from which another set or
 /// a base takes a group, and those with the last copy of a group that was deleted.
 std::vector<Obsolete> find_surplus_sets(const Catalog& catalog, size_t kept = kInterimSetsKept);
-/// If it is interrupted, what remains is not taken for a damaged backup.
-Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete);
+/// If it is interrupted, what remains is not taken for a damaged backup. `confirm_turn` fails if
+/// another agent has taken over.
+Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete,
+                       const std::function<Status()>& confirm_turn = nullptr);
 
 }  // namespace multiraft::agent

@@ -230,7 +230,8 @@ void Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
                         ? Status::ok()
                         : check_no_new_hold(storage_, unneeded_before, files.holds);
     if (status.code() == StatusCode::kConflict) return;
-    if (status) status = remove_obsolete(storage_, obsolete);
+    if (status) status = remove_obsolete(storage_, obsolete, options_.confirm_turn);
+    if (status.code() == StatusCode::kConflict) return;
     if (!status) {
       failures.emplace(obsolete.kind, std::move(status));
       continue;

@@ -231,6 +231,21 @@ TEST_F(RetentionTest, UnfinishedArchive_GoesUnlessItIsBeingSaved_OrHasLostItsMan
   EXPECT_TRUE(storage_.files().contains(damaged + "/range-1"));
 }
 
+TEST_F(RetentionTest, AgentThatFreezesBeforeItRemovesThePlan_LeavesTheBaseToItsSuccessor) {
+  restart();
+  run_hours(6);
+  const std::string unfinished = location_.base_of.at(tip_->segment);
+  location_.unfinish_base(*tip_);
+  storage_.put(unfinished + "/pieces/PLAN", "");
+  storage_.set_hook([&](Call call, const std::string&) {
+    if (call == Call::kRemove) turn_ = {StatusCode::kConflict, "another agent has taken over"};
+    return Status::ok();
+  });
+  ASSERT_TRUE(round());
+  EXPECT_FALSE(storage_.files().contains(unfinished + "/pieces/PLAN"));
+  EXPECT_TRUE(storage_.files().contains(unfinished + "/range-1"));
+}
+
 TEST_F(RetentionTest, StartThatCannotBeRead_DoesNotCostItsBase) {
   restart();
   const Point first = *tip_;
