@@ -30,7 +30,7 @@ mr_module(backup COLD
                Boost::json absl::strings absl::time $<LINK_ONLY:mr_backup_stream>)
 
 mr_test(backup_test
-  SOURCES archive_test.cc restore_test.cc stream_format_test.cc
+  SOURCES archive_test.cc archive_writer_test.cc restore_test.cc stream_format_test.cc
           access_test.cc relation_test.cc restore_permissions_test.cc piece_plan_test.cc
   DEPS mr_backup mr_storage_testing mr_env_sim Boost::json)
 mr_test(backup_steps_test

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <charconv>
 #include <optional>
+#include <ranges>
+#include <vector>
 
 #include "base/crc32c.h"
 #include "base/limits.h"
@@ -15,6 +17,8 @@ namespace {
 constexpr std::string_view kTitle = "multiraft backup ";
 constexpr std::string_view kPlainVersion = "1";
 constexpr std::string_view kPackedVersion = "2";
+/// Makes 0.5.0 report a newer version instead of a bad name.
+constexpr std::string_view kSuffixesVersion = "3";
 /// Programs that do not know partial backups must not take one for a whole one.
 constexpr std::string_view kPartialSuffix = " partial";
 /// Makes 0.5.0 report a newer version instead of an unknown line.
@@ -51,6 +55,28 @@ class Words {
   bool failed_ = false;
 };
 
+std::vector<std::string_view> words_of(std::string_view file_name) {
+  return std::ranges::to<std::vector<std::string_view>>(
+      file_name | std::views::split('-') |
+      std::views::transform([](auto word) { return std::string_view(word); }));
+}
+
+/// The words in the name of such a file, without the suffix of a writer. 0 for an unknown kind.
+size_t usual_words_of(std::string_view kind) {
+  if (kind == kRegistryFile) return 1;
+  return kind == "group" || kind == "range" ? 2 : 0;
+}
+
+bool has_suffix(const ArchiveFile& file) {
+  const std::vector<std::string_view> words = words_of(file.name);
+  return !words.empty() && words.size() > usual_words_of(words.front());
+}
+
+std::string_view version_of(const Archive& archive) {
+  if (!archive.is_packed) return kPlainVersion;
+  return std::ranges::any_of(archive.files, has_suffix) ? kSuffixesVersion : kPackedVersion;
+}
+
 }  // namespace
 
 bool is_epoch(std::string_view text) {
@@ -61,15 +87,18 @@ bool is_epoch(std::string_view text) {
 }
 
 bool is_file_name(std::string_view name) {
-  if (name == kRegistryFile) return true;
-  if (!name.starts_with("group-") && !name.starts_with("range-")) return false;
-  const std::string_view number = name.substr(name.find('-') + 1);
-  return !number.empty() && number.find_first_not_of("0123456789") == std::string_view::npos;
+  const std::vector<std::string_view> words = words_of(name);
+  const size_t usual = words.empty() ? 0 : usual_words_of(words.front());
+  const auto is_number = [](std::string_view word) {
+    return !word.empty() && word.find_first_not_of("0123456789") == std::string_view::npos;
+  };
+  return usual > 0 && (words.size() == usual || words.size() == usual + 1) &&
+         std::ranges::all_of(words | std::views::drop(1), is_number);
 }
 
 std::string encode(const Archive& archive) {
   std::string text = std::string(kTitle);
-  text.append(archive.is_packed ? kPackedVersion : kPlainVersion);
+  text.append(version_of(archive));
   text.append(archive.epoch.empty() ? "" : kEpochSuffix);
   text.append(archive.is_partial() ? kPartialSuffix : "").append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
@@ -104,12 +133,12 @@ Result<Archive> decode_archive(std::string_view text) {
   if (version.ends_with(kPartialSuffix)) version.remove_suffix(kPartialSuffix.size());
   const bool has_epoch = version.ends_with(kEpochSuffix);
   if (has_epoch) version.remove_suffix(kEpochSuffix.size());
-  if (version != kPlainVersion && version != kPackedVersion) {
+  if (version != kPlainVersion && version != kPackedVersion && version != kSuffixesVersion) {
     return Status(StatusCode::kUnsupported, "offset " + std::to_string(kTitle.size()) +
                                                 ": a newer version of multiraft has written it");
   }
   Archive archive;
-  archive.is_packed = version == kPackedVersion;
+  archive.is_packed = version != kPlainVersion;
   size_t at = end_of_title + 1;
   while (at <= last) {
     const size_t end = text.find('\n', at);

@@ -15,12 +15,16 @@
 
 namespace multiraft::backup {
 
+inline constexpr std::string_view kRegistryFile = "registry";
+
 struct ArchiveFile {
-  std::string name;  ///< "registry", "group-7", "range-12"; ranges in the order of their keys.
+  std::string name;  ///< "registry", "group-7" or "range-12"; see ArchiveWriter::own_name().
   GroupId group;
   uint64_t bytes = 0;                  ///< Before compression.
   kv::Revision revision;               ///< Of the state in it.
   std::optional<uint32_t> checksum{};  ///< CRC-32C of those bytes. Only stored if `is_packed`.
+
+  bool is_registry() const { return name.starts_with(kRegistryFile); }
   friend bool operator==(const ArchiveFile&, const ArchiveFile&) = default;
 };
 
@@ -33,8 +37,8 @@ struct UnchangedGroup {
 
 struct Archive {
   ClusterId cluster;
-  uint64_t taken_ms = 0;  ///< When it was complete, since 1970.
-  std::vector<ArchiveFile> files;
+  uint64_t taken_ms = 0;           ///< When it was complete, since 1970.
+  std::vector<ArchiveFile> files;  ///< The ranges are in the order of their keys.
   std::vector<GroupId> missing{};  ///< Of a partial backup: groups and ranges that were not saved.
   /// Of a partial backup: ranges whose locked keys were saved with their earlier values.
   std::vector<GroupId> undecided{};
@@ -56,7 +60,6 @@ inline constexpr const char* kFirstEpoch = "1";
 bool is_epoch(std::string_view text);
 
 inline constexpr std::string_view kListName = "MANIFEST";
-inline constexpr std::string_view kRegistryFile = "registry";
 
 std::string encode(const Archive& archive);
 /// kCorruption; kUnsupported where a newer program has written it.

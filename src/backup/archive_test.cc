@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <functional>
 #include <string>
 #include <utility>
 
@@ -125,49 +124,6 @@ TEST_F(ArchiveDirectoryTest, TwoWriters_OnlyTheLaterOneWrites) {
   EXPECT_EQ(writer_.remove("registry").code(), StatusCode::kConflict);
   EXPECT_EQ(writer_.finish({}).code(), StatusCode::kConflict);
   EXPECT_EQ(*read_archive(*storage_), kArchive);
-}
-
-/// The first writer of a divided backup has checked its claim, and its MANIFEST is delayed.
-class LateListTest : public ::testing::Test {
- protected:
-  Status finish_after(const std::function<void()>& meanwhile) {
-    ArchiveWriter first(storage_, "first");
-    EXPECT_TRUE(first.begin().is_ok());
-    for (const ArchiveFile& file : kArchive.files) storage_.put(file.name, "");
-    EXPECT_TRUE(first.write_draft(kArchive).is_ok());
-    storage_.set_hook([&](storage::MemoryStorage::Call, const std::string& name) {
-      if (name == kListName && !std::exchange(is_delayed_, true)) meanwhile();
-      return Status::ok();
-    });
-    Status finished = first.finish(kArchive, /*has_draft=*/true);
-    storage_.set_hook(nullptr);
-    return finished;
-  }
-
-  storage::MemoryStorage storage_;
-  ArchiveWriter second_{storage_, "second"};
-  bool is_delayed_ = false;
-};
-
-TEST_F(LateListTest, BackupThatAnotherHasFinished_Stays) {
-  const Status late = finish_after([this] {
-    ASSERT_TRUE(second_.continue_after("first").is_ok());
-    const auto draft = second_.read_draft();
-    ASSERT_TRUE(draft.is_ok());
-    EXPECT_EQ(*draft, kArchive);
-    EXPECT_TRUE(second_.finish(kArchive, /*has_draft=*/true).is_ok());
-    second_.remove_unlisted(kArchive);
-  });
-  EXPECT_EQ(late.code(), StatusCode::kConflict);
-  const Result<Archive> archive = read_archive(storage_);
-  ASSERT_TRUE(archive.is_ok()) << archive.status().message();
-  EXPECT_EQ(*archive, kArchive);
-}
-
-TEST_F(LateListTest, BackupThatAnotherHasDiscarded_GetsNoList) {
-  const Status late = finish_after([this] { EXPECT_TRUE(second_.begin().is_ok()); });
-  EXPECT_EQ(late.code(), StatusCode::kConflict);
-  EXPECT_EQ(read_archive(storage_).status().code(), StatusCode::kNotFound);
 }
 
 TEST(ArchiveWriter, StorageThatForbidsDeletion_GetsACompleteBackup) {

@@ -66,7 +66,7 @@ Status RangeSaver::run() {
     meter.set_remaining(tasks.size());
     MR_RETURN_IF_ERROR(run_round(tasks, meter));
   }
-  if (options_.last_file == 0) meter.finish();
+  if (!options_.is_shared) meter.finish();
   return Status::ok();
 }
 
@@ -92,7 +92,7 @@ Status RangeSaver::run_round(std::vector<Task>& tasks, Meter& meter) {
     if (!task.saved) continue;
     obstacles_.erase(task.range.start);
     for (const SavedSpan& replaced : cover_.add(std::move(*task.saved))) {
-      if (replaced.file && options_.last_file == 0)
+      if (replaced.file && !options_.is_shared)
         MR_RETURN_IF_ERROR(writer_.remove(replaced.file->name));
     }
   }
@@ -114,7 +114,7 @@ Status RangeSaver::run_task(Task& task, Meter& meter) {
   return Status::ok();
 }
 
-Result<bool> RangeSaver::fetch(const Task& task, Meter& meter, StateReader& reader,
+Result<bool> RangeSaver::fetch(Task& task, Meter& meter, StateReader& reader,
                                std::optional<LockedKeys>& undecided) {
   GroupFetcher::Order order{task.range.group, task.name, task.range.voters, options_.snapshot,
                             &meter};
@@ -125,6 +125,8 @@ Result<bool> RangeSaver::fetch(const Task& task, Meter& meter, StateReader& read
   Result<bool> exists = false;
   const client_api::MaybeFailure failure = retry(clients_.environment(), patience, [&] {
     exists = fetcher_.fetch(order, reader);
+    // An upload that has failed may still arrive, and would replace that of a later attempt.
+    if (!exists) order.name = task.name = next_name();
     return exists ? client_api::MaybeFailure() : exists.status();
   });
   if (!failure) return exists;

@@ -23,9 +23,9 @@ class RangeSaver {
     size_t parallel = 1;
     bool accepts_missing = false;
     Progress progress;
-    /// The names of its files follow this number. If it is not 0, other processes may rely on
-    /// the files of the backup, so none is removed.
-    uint64_t last_file = 0;
+    uint64_t last_file = 0;  ///< The names of its files follow this number.
+    /// Other processes may rely on the files of the backup, so none is removed.
+    bool is_shared = false;
   };
   /// The references outlive it.
   RangeSaver(const Clients& clients, NodeClients& nodes, GroupFetcher& fetcher,
@@ -41,6 +41,7 @@ class RangeSaver {
   /// Blocks. After an error, cover() names the files that were written.
   Status run();
   const KeyCover& cover() const { return cover_; }
+  uint64_t last_file() const { return last_file_; }
 
  private:
   struct Task {
@@ -51,10 +52,10 @@ class RangeSaver {
     const char* obstacle = nullptr;  ///< Why the range is left to the next round.
   };
 
-  std::string next_name() { return "range-" + std::to_string(++last_file_); }
+  std::string next_name() { return writer_.own_name("range-" + std::to_string(++last_file_)); }
   Status run_round(std::vector<Task>& tasks, Meter& meter);
   Status run_task(Task& task, Meter& meter);
-  Result<bool> fetch(const Task& task, Meter& meter, StateReader& reader,
+  Result<bool> fetch(Task& task, Meter& meter, StateReader& reader,
                      std::optional<LockedKeys>& undecided);
   /// Null if the state may become a part of the backup.
   const char* find_obstacle(const kv::RangeDescriptor& state, const RangeAnswer& listed);

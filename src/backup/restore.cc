@@ -283,7 +283,7 @@ Status Restorer::choose_files() {
                 ". backup inspect lists what a saved backup has, and --at chooses an earlier state "
                 "of a continuous one; --start and --end choose keys of any ranges"};
   }
-  if (archive_.files.empty() || archive_.files.front().name != kRegistryFile) {
+  if (archive_.files.empty() || !archive_.files.front().is_registry()) {
     return {StatusCode::kCorruption, options_.source->describe() + " has no registry"};
   }
   const auto names = [&](const ArchiveFile& file) {

@@ -119,7 +119,7 @@ Status Restorer::load_files() {
   std::vector<LoadPipeline::File> files;
   for (const ArchiveFile& file : archive_.files) {
     const uint64_t number = file_numbers_.at(file.name);
-    if (file.name == kRegistryFile || number < resumed_at_.file) continue;
+    if (file.is_registry() || number < resumed_at_.file) continue;
     const GroupId group = is_range_group(file.group) ? GroupId() : file.group;
     files.push_back(
         {number, group, rows_of(file), chosen_keys_[file.name], stores_.contains(group)});

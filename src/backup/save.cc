@@ -41,6 +41,12 @@ uint64_t unix_ms_of(const std::string& rfc3339) {
   return static_cast<uint64_t>(std::max<int64_t>(absl::ToUnixMillis(time), 0));
 }
 
+ArchiveWriter::Place place_of(const Saver::Options& options) {
+  if (options.has_own_directory) return ArchiveWriter::Place::kOwn;
+  return options.is_packed ? ArchiveWriter::Place::kReusable
+                           : ArchiveWriter::Place::kReusableWithUsualNames;
+}
+
 }  // namespace
 
 Saver::Saver(Clients& clients, storage::Storage& storage, Options options)
@@ -50,7 +56,7 @@ Saver::Saver(Clients& clients, storage::Storage& storage, Options options)
       client_(*own_client_),
       options_(std::move(options)),
       storage_(storage),
-      writer_(storage, std::to_string(env_.random_u64())),
+      writer_(storage, std::to_string(env_.random_u64()), place_of(options_)),
       progress_(options_.progress ? options_.progress : [](const std::string&) {}) {}
 
 void Saver::connect() {
@@ -66,7 +72,7 @@ Result<Archive> Saver::run() {
   archive_.is_packed = options_.is_packed;
   StateReader registry_reader;
   connect();
-  const std::string registry_name(kRegistryFile);
+  const std::string registry_name = writer_.own_name(kRegistryFile);
   const auto saved = fetcher_->fetch({registry::kRegistryGroup, registry_name}, registry_reader);
   if (!saved) return saved.status();
   if (!*saved) return Status(StatusCode::kUnavailable, "the node does not know the registry yet");
@@ -104,13 +110,15 @@ Result<Archive> Saver::resume(PiecePlan plan) {
     if (claimed.code() == StatusCode::kAlreadyExists) plan_.reset();
     return claimed;
   }
+  MR_RETURN_IF_ERROR(confirm_plan());
   Result<std::optional<Archive>> draft = writer_.read_draft();
   if (!draft) return draft.status();
   if (*draft) {
     archive_ = std::move(**draft);
     was_divided_ = true;
     if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
-    return write_list();
+    MR_RETURN_IF_ERROR(writer_.finish_draft(archive_));
+    return conclude();
   }
   connect();
   archive_ = plan_->archive;
@@ -127,14 +135,25 @@ Result<Archive> Saver::resume(PiecePlan plan) {
   return finish(registry_reader.registry());
 }
 
+/// Another writer may have begun just before the claim. It removes the plan before any other file.
+Status Saver::confirm_plan() {
+  const Result<PiecePlan> stored = PieceFiles(storage_).read_plan();
+  if (!stored && stored.status().code() != StatusCode::kNotFound) return stored.status();
+  if (stored && plan_ && stored->token == plan_->token) return Status::ok();
+  plan_.reset();
+  return {StatusCode::kAlreadyExists, "the unfinished backup in " + storage_.describe("") +
+                                          " has just been discarded, so it must begin again"};
+}
+
 Result<uint64_t> Saver::join(PiecePlan plan) {
   MR_RETURN_IF_ERROR(check_cluster(plan));
   writer_.join(plan.token);
   connect();
   Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
   if (!ranges) return ranges.status();
-  RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
-                   {plan.snapshot, parallel_, false, progress_, own_file_numbers()});
+  RangeSaver saver(
+      clients_, *nodes_, *fetcher_, writer_,
+      {plan.snapshot, parallel_, false, progress_, own_file_numbers(), /*is_shared=*/true});
   return PieceSaver(clients_, storage_, plan, std::move(*ranges), saver, parallel_, progress_)
       .help();
 }
@@ -167,17 +186,13 @@ Result<Archive> Saver::finish(const registry::RegistryView& registry) {
   MR_RETURN_IF_ERROR(clients_.check_running());
   if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
-  if (plan_) MR_RETURN_IF_ERROR(writer_.write_draft(archive_));
-  return write_list();
+  MR_RETURN_IF_ERROR(writer_.finish(archive_, plan_.has_value()));
+  return conclude();
 }
 
-Result<Archive> Saver::write_list() {
-  MR_RETURN_IF_ERROR(writer_.finish(archive_, /*has_draft=*/plan_.has_value()));
+Archive Saver::conclude() {
   plan_.reset();
-  if (was_divided_) {
-    writer_.remove_unlisted(archive_);
-    if (options_.release_snapshot) options_.release_snapshot();
-  }
+  if (was_divided_ && options_.release_snapshot) options_.release_snapshot();
   progress_("");
   return archive_;
 }
@@ -195,7 +210,8 @@ Status Saver::save_groups(const registry::RegistryView& registry) {
       MR_RETURN_IF_ERROR(clients_.pause(kUsageReportAgeNs));
       if (is_default_group_dispensable(client_)) continue;
     }
-    tasks.push_back({{group->id, "group-" + to_string(group->id), settled_voters_of(*group)}});
+    tasks.push_back({{group->id, writer_.own_name("group-" + to_string(group->id)),
+                      settled_voters_of(*group)}});
   }
   Meter meter(env_, progress_, "saving", "groups", tasks.size());
   MR_RETURN_IF_ERROR(run_parallel(env_, parallel_, tasks.size(), [&](size_t index) {
@@ -279,7 +295,8 @@ Status Saver::save_at(const Snapshot& snapshot) {
 Status Saver::save_pieces(std::vector<RangeAnswer> ranges) {
   was_divided_ = true;
   RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
-                   {plan_->snapshot, parallel_, accepts_missing(), progress_, own_file_numbers()});
+                   {plan_->snapshot, parallel_, accepts_missing(), progress_, own_file_numbers(),
+                    /*is_shared=*/true});
   Status saved =
       PieceSaver(clients_, storage_, *plan_, std::move(ranges), saver, parallel_, progress_)
           .save_all();
@@ -310,8 +327,9 @@ Status Saver::save_one_by_one(const Status& why) {
 
 Status Saver::save_ranges(const std::string& snapshot) {
   RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
-                   {snapshot, parallel_, accepts_missing(), progress_});
+                   {snapshot, parallel_, accepts_missing(), progress_, last_file_});
   Status saved = saver.run();
+  last_file_ = saver.last_file();
   if (saved) {
     add_ranges(saver.cover());
     return saved;

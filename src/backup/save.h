@@ -43,7 +43,8 @@ class Saver {
   /// The functions are called on the thread of run(), except for `progress`.
   struct Options {
     Extent extent = Extent::kWhole;
-    bool is_packed = true;  ///< False if the storage neither compresses nor encrypts.
+    bool is_packed = true;           ///< False if the storage neither compresses nor encrypts.
+    bool has_own_directory = false;  ///< No other backup can ever begin in this storage.
     /// False saves only the registry, explicit groups and stores, which cannot be restored alone.
     bool saves_ranges = true;
     size_t parallel = 0;  ///< Groups and ranges at once. 0 chooses by the number of nodes.
@@ -84,8 +85,9 @@ class Saver {
 
  private:
   void connect();
+  Status confirm_plan();
   Result<Archive> finish(const registry::RegistryView& registry);
-  Result<Archive> write_list();
+  Archive conclude();
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
   /// Continues without a snapshot if that is allowed; otherwise returns the error.
@@ -116,6 +118,7 @@ class Saver {
   std::optional<PiecePlan> plan_;
   size_t range_count_ = 0;  ///< In the saved registry.
   bool was_divided_ = false;
+  uint64_t last_file_ = 0;  ///< Of save_ranges(), whose attempts must not reuse a name.
   std::vector<LockedKeys> undecided_;
 };
 

@@ -73,7 +73,8 @@ Status read_set_aside(client::Client& client, const std::string& target, const K
 Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& target,
                                      env::Environment& env, const std::string& directory) {
   const auto files = storage::open_directory(env, directory);
-  ArchiveWriter writer(*files, std::to_string(env.random_u64()));
+  ArchiveWriter writer(*files, std::to_string(env.random_u64()),
+                       ArchiveWriter::Place::kReusableWithUsualNames);
   MR_RETURN_IF_ERROR(writer.begin());
   StateReader cluster;
   const auto registry_file =

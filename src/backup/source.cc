@@ -16,7 +16,7 @@ class SavedBackup final : public Source {
   const Archive& archive() const override { return archive_; }
 
   Result<registry::RegistryView> read_registry() override {
-    if (archive_.files.empty() || archive_.files.front().name != kRegistryFile ||
+    if (archive_.files.empty() || !archive_.files.front().is_registry() ||
         archive_.files.front().group != registry::kRegistryGroup) {
       return Status(StatusCode::kCorruption, describe() + ": the backup has no registry");
     }

@@ -1,6 +1,5 @@
 #include "backup/source_check.h"
 
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -27,8 +26,10 @@ Status HoleFinder::add(size_t file, const kv::RangeDescriptor& range) {
   spans_[file] = {range.start, range.end};
   const auto previous = spans_.find(file - 1);
   const auto next = spans_.find(file + 1);
+  const bool is_first = file == 0 || !archive.files[file - 1].name.starts_with("range-");
   const bool has_hole = (previous != spans_.end() && previous->second.end != range.start) ||
                         (next != spans_.end() && next->second.start != range.end) ||
+                        range.start.empty() != is_first ||
                         range.end.empty() != (file + 1 == archive.files.size());
   return has_hole ? hole_error(source_) : Status::ok();
 }
@@ -39,7 +40,7 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
   std::vector<StateSummary> summaries(files.size());
   Meter meter(env, progress, "checking", "files", files.size());
   MR_RETURN_IF_ERROR(run_parallel(env, kFilesAtOnce, files.size(), [&](size_t index) {
-    if (files[index].name != kRegistryFile) {
+    if (!files[index].is_registry()) {
       const RecordSink report = reporting_sink([&](size_t bytes) { meter.add_bytes(bytes); });
       Result<StateSummary> summary = source.read(files[index], [&](const kv::Record& row) {
         if (on_row) on_row(files[index], row);
@@ -88,17 +89,13 @@ Result<std::vector<StateSummary>> check_run_of_files(env::Environment& env, Sour
   Result<std::vector<StateSummary>> summaries =
       check_files(env, source, files, progress, on_own_row);
   if (!summaries) return summaries;
-  bool has_hole = false;
-  std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
-  if (first == 0 && registry->ranges().size() > 0) next_key = "";
-  if (first > 0) next_key = summaries->front().descriptor.start;
+  const bool lacks_ranges = registry->ranges().size() > 0 && archive.missing.empty() &&
+                            !archive.files.back().name.starts_with("range-");
+  if (lacks_ranges) return hole_error(source);
+  HoleFinder holes(source);
   for (size_t i = 0; i < files.size(); ++i) {
-    if (!files[i].name.starts_with("range-")) continue;
-    const kv::RangeDescriptor& borders = (*summaries)[i].descriptor;
-    has_hole |= next_key != borders.start;
-    next_key = borders.end.empty() ? std::nullopt : std::optional(borders.end);
+    MR_RETURN_IF_ERROR(holes.add(first - before + i, (*summaries)[i].descriptor));
   }
-  if ((has_hole || (is_last && next_key)) && archive.missing.empty()) return hole_error(source);
   summaries->erase(summaries->begin(), summaries->begin() + static_cast<ptrdiff_t>(before));
   summaries->resize(end - first);
   return summaries;

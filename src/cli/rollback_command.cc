@@ -258,7 +258,7 @@ Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpell
   }
   // The copy that a rollback saves has no registry, and never has keys that were closed.
   const std::vector<backup::ArchiveFile>& files = point.source->archive().files;
-  if (!arguments.has("partial") && !files.empty() && files.front().name == backup::kRegistryFile) {
+  if (!arguments.has("partial") && !files.empty() && files.front().is_registry()) {
     const Result<registry::RegistryView> saved = point.source->read_registry();
     if (!saved) return explain_backup_error(session, saved.status());
     const Status whole = backup::refuse_lost_keys(point.source->describe(), *saved,

@@ -115,6 +115,31 @@ def test_ErrorAtClose_LeavesNoBackup(source, tmp_path, name):
     assert not list(tmp_path.glob(f"saved/{name}*"))
 
 
+@pytest.mark.parametrize("name", ["registry", "range-", "MANIFEST"])
+def test_LateUploadOfAFailedSave_DamagesNoLaterOne(new_cluster, mock, name):
+    node, late = start_node(new_cluster), []
+    save = ("--endpoints", node.url, "backup", "save", URL)
+
+    def hold(request, serve):
+        if request.method != "PUT" or f"/{name}" not in request.path:
+            return serve()
+        late.append(serve)
+        return Response(504)
+
+    assert node.ask("PUT", "/v1/kv/small", b"earlier").status == 204
+    mock.faults = [hold] * 1000
+    ctl(mock.environment() | {"AWS_MAX_ATTEMPTS": "1"}, *save, fails=True)
+    mock.faults = []
+    assert node.ask("PUT", "/v1/kv/small", b"later").status == 204
+    ctl(os.environ, "--endpoints", node.url, "group", "create", 7, 1)
+    output = ctl(mock.environment(), *save, fails=name == "MANIFEST")
+    assert ("already holds a complete backup" in output) == (name == "MANIFEST")
+    assert {arrive().status for arrive in late} == {200}
+    target = start_node(new_cluster)
+    ctl(mock.environment(), "--endpoints", target.url, "backup", "restore", URL, "--yes")
+    assert values_at(target) == {"small": b"earlier" if name == "MANIFEST" else b"later"}
+
+
 @pytest.mark.long
 def test_UploadsThatOutlastTheNodesPatience_DoNotBreakEveryDownload(new_cluster, mock):
     node = start_node(new_cluster)

@@ -229,6 +229,7 @@ Status Archiver::save_base(SnapshotRequest& request) {
   saving.extent = backup::Saver::Extent::kAllRanges;
   saving.parallel = place_.options.parallel;
   saving.temporary_directory = place_.options.temporary_directory;
+  saving.has_own_directory = true;
   saving.needs_first_snapshot = true;
   saving.take_snapshot = [&](backup::Snapshot& snapshot) {
     client_api::MaybeFailure failure = request_snapshot(request);

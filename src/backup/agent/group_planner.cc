@@ -123,7 +123,7 @@ void GroupPlanner::note_saved(const SavedSet& saved) {
     copy.is_outdated = false;
   }
   for (const backup::ArchiveFile& file : archive.files) {
-    if (file.name == backup::kRegistryFile) continue;
+    if (file.is_registry()) continue;
     // A restore also takes a group from the set that began last, even if this one read it later.
     GroupCopy& copy = copies[file.group];
     if (id_of_archive(copy.directory) < set) copy = {directory, file, set.time_ms};

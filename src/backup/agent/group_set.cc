@@ -160,7 +160,7 @@ Result<GroupPlanner::SavedSet> GroupSet::write(const GroupPlanner::Order& order)
   GroupPlanner::SavedSet saved{*id, std::move(*archive), written_->access_digest};
   // No earlier set can take the place of one with the first copy of a group.
   const auto has_earlier_copy = [this](const backup::ArchiveFile& file) {
-    if (file.name == backup::kRegistryFile) return true;
+    if (file.is_registry()) return true;
     const registry::GroupRecord* then = former(file.group);
     return then != nullptr && then->founders == written_->groups.at(file.group).founders;
   };

@@ -83,8 +83,7 @@ Status PointSource::open_groups(storage::Storage& storage, const RestorePlan& pl
   };
   MR_RETURN_IF_ERROR(take(registry::kRegistryGroup, plan.registry_directory()));
   archive_ = source_of(registry::kRegistryGroup).archive();
-  std::erase_if(archive_.files,
-                [](const auto& file) { return file.name != backup::kRegistryFile; });
+  std::erase_if(archive_.files, [](const auto& file) { return !file.is_registry(); });
   archive_.missing = plan.missing;
   archive_.unchanged.clear();
   for (const auto& [group, copy] : plan.copies) {

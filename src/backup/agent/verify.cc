@@ -44,7 +44,7 @@ Result<std::optional<Finding>> verify_archive(storage::Storage& storage, const S
   const std::vector<backup::ArchiveFile>& files = (*source)->archive().files;
   for (uint64_t i = skipped; i < files.size(); ++i) {
     const backup::ArchiveFile& file = files[i];
-    const bool is_lost = file.name == backup::kRegistryFile
+    const bool is_lost = file.is_registry()
                              ? saved.lacks_registry
                              : file.name.starts_with("group-") && !saved.losses.empty() &&
                                    std::ranges::count(saved.groups, file) == 0;
