@@ -23,6 +23,7 @@
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
 #include "keyspace/range_codec.h"
+#include "keyspace/span_commands.h"
 #include "keyspace/txn/transactions.h"
 #include "rest/testing/fake_service.h"
 #include "service/authorization.h"
@@ -179,6 +180,28 @@ class RouterTest : public ::testing::Test {
   host::PeerPatience told_;
   int64_t awaited_ns_ = 0;
 };
+
+TEST_F(RouterTest, ManySpanCommands_OutlastAnOverload_ButFewFailAtOnce) {
+  add_range(kRange, "", "", {2});
+  TestNode& here = node(2);
+  RangeCaller ranges({here.service, here, *executor_, env_.clock(), here.budget, nullptr}, {});
+  const auto send = [&](size_t count, int64_t overload_ns) {
+    here.cluster.fail_with(service::Error{StatusCode::kOverloaded, "the queue is full"});
+    const env::TimerId end = ranges.after(overload_ns, [&] { here.cluster.fail_with({}); });
+    const SpanCommand command{
+        {.kind = RangeRequest::Kind::kWrite, .key = "k", .command = kv::encode_put("k", "v")}};
+    const StatusCode code = code_of(await<Routed<kv::ResultCode>>([&](auto done) {
+      send_span_commands(ranges, kClient, std::vector(count, command), done);
+    }));
+    executor_->cancel(end);
+    return code;
+  };
+  EXPECT_EQ(send(1'000, 2 * env::kSecond), StatusCode::kOk);
+  EXPECT_EQ(send(1'000, 50 * env::kSecond), StatusCode::kOverloaded);
+  EXPECT_EQ(send(10, env::kSecond), StatusCode::kOverloaded);
+  EXPECT_EQ(ranges.large_sweeps, 0U);
+  ranges.stop();
+}
 
 class HurriedRouterTest : public RouterTest {
  protected:
