@@ -67,7 +67,22 @@ void Saver::connect() {
                   : std::min(kDownloadsPerNode * nodes_->live_nodes(), kDefaultDownloadsMax);
 }
 
-Result<Archive> Saver::run() {
+Result<Archive> Saver::run() { return notice_replacement(save_all()); }
+
+Result<Archive> Saver::resume(PiecePlan plan) {
+  return notice_replacement(save_rest(std::move(plan)));
+}
+
+/// Another writer removes the temporary files of this one, which then cannot be renamed.
+Result<Archive> Saver::notice_replacement(Result<Archive> saved) {
+  if (saved.status().code() != StatusCode::kNotFound) return saved;
+  Status claimed = writer_.check_claim();
+  if (claimed.code() != StatusCode::kConflict) return saved;
+  plan_.reset();
+  return claimed;
+}
+
+Result<Archive> Saver::save_all() {
   MR_RETURN_IF_ERROR(writer_.begin());
   archive_.is_packed = options_.is_packed;
   StateReader registry_reader;
@@ -100,10 +115,13 @@ Status Saver::check_cluster(const PiecePlan& plan) {
   }
   if (options_.is_packed == plan.archive.is_packed) return Status::ok();
   return {StatusCode::kInvalidArgument,
-          "give --uncompressed and --key-file as the command did that has begun this backup"};
+          plan.archive.is_packed
+              ? "this backup was begun without --uncompressed: leave that flag out"
+              : "this backup was begun with --uncompressed and without --key-file: give the same "
+                "flags"};
 }
 
-Result<Archive> Saver::resume(PiecePlan plan) {
+Result<Archive> Saver::save_rest(PiecePlan plan) {
   plan_ = std::move(plan);
   MR_RETURN_IF_ERROR(check_cluster(*plan_));
   if (Status claimed = writer_.continue_after(plan_->token); !claimed) {

@@ -84,6 +84,9 @@ class Saver {
   const std::vector<LockedKeys>& undecided() const { return undecided_; }
 
  private:
+  Result<Archive> save_all();
+  Result<Archive> save_rest(PiecePlan plan);
+  Result<Archive> notice_replacement(Result<Archive> saved);
   void connect();
   Status confirm_plan();
   Result<Archive> finish(const registry::RegistryView& registry);

@@ -1,8 +1,11 @@
 """Compressed, encrypted and plain backups, and everything that reads them."""
 
 import os
+import signal
+import subprocess
 
-from harness import PORTS, STEADY
+from harness import BIN, PORTS, STEADY
+from preload import preload
 from stores import Store, start_with_stores
 from test_backup import ctl
 from test_backup_faults import one_node, proxy
@@ -45,4 +48,31 @@ def test_TwoSavesIntoOnePlace_TheEarlierOneFails(new_cluster, tmp_path):
 
     with proxy(node, overtake) as front:
         assert "another backup" in ctl(front, "backup", "save", tmp_path / "b", status=4)
+    ctl(node, "backup", "verify", tmp_path / "b")
+
+
+FREEZING_RENAME = """
+#include <fcntl.h>
+#include <signal.h>
+#include <string.h>
+int renameat(int, const char*, int, const char*);
+int rename(const char* from, const char* to) {
+  if (strstr(to, "/registry")) raise(SIGSTOP);
+  return renameat(AT_FDCWD, from, AT_FDCWD, to);
+}
+"""
+
+
+def test_SaveThatLosesItsTemporaryFile_SaysThatItWasReplaced(new_cluster, tmp_path):
+    node = one_node(new_cluster)
+    command = [BIN / "multiraftctl", "--endpoints", node.url, "backup", "save", tmp_path / "b"]
+    env = os.environ | preload(tmp_path / "rename.so", FREEZING_RENAME)
+    with subprocess.Popen(command, env=env, stderr=subprocess.PIPE, text=True) as first:
+        assert os.WIFSTOPPED(os.waitpid(first.pid, os.WUNTRACED)[1])
+        try:
+            ctl(node, "backup", "save", tmp_path / "b")
+        finally:
+            first.send_signal(signal.SIGCONT)
+        assert "another backup" in first.communicate()[1]
+    assert first.returncode == 4
     ctl(node, "backup", "verify", tmp_path / "b")
