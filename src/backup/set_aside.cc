@@ -76,6 +76,10 @@ Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& 
   ArchiveWriter writer(*files, std::to_string(env.random_u64()),
                        ArchiveWriter::Place::kReusableWithUsualNames);
   MR_RETURN_IF_ERROR(writer.begin());
+  // The copy comes first, so that a wrong id leaves the directory usable.
+  StateReader state;
+  const auto copy = download_file(client, target, writer, state);
+  if (!copy) return copy;
   StateReader cluster;
   const auto registry_file =
       download_file(client, client_api::download_group("0").request.target, writer, cluster);
@@ -84,9 +88,6 @@ Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& 
     return Status(StatusCode::kInternal,
                   "the node has sent another group in place of the registry");
   }
-  StateReader state;
-  const auto copy = download_file(client, target, writer, state);
-  if (!copy) return copy;
   const auto now_ms = static_cast<uint64_t>(env.clock().wall_ns() / env::kMillisecond);
   Archive archive{cluster.registry().cluster(), now_ms, {*registry_file, *copy}};
   for (const registry::GroupRecord* group : cluster.registry().groups()) {
