@@ -270,7 +270,7 @@ Status ArchiveWriter::write_list(const Archive& archive, bool has_draft) {
   // MANIFEST stays too, because every check notices missing files.
   const Result<bool> is_whole = has_draft ? has_files_of(archive) : false;
   if (is_whole && !*is_whole) (void)storage_.remove(list_name);
-  return is_whole && *is_whole && place_ != Place::kOwn ? Status::ok() : claimed;
+  return claimed;
 }
 
 }  // namespace multiraft::backup

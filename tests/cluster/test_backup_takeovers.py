@@ -75,8 +75,7 @@ def test_LateManifest_LeavesTheBackupOfItsSuccessor(node, tmp_path, has_expired)
                 assert node.ask("DELETE", f"/v1/snapshots/{snapshot['id']}").status == 204
             second.run(node, "save", "--continue")
             slow.may_go_on.set()
-        # The successor has written the same manifest, so the backup is also that of the first.
-        assert (first.returncode, quick.ranges) == (0, 0)
+        assert (first.returncode, quick.ranges) == (4, 0)
         second.run(node, "verify")
 
 
