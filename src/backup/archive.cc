@@ -67,14 +67,11 @@ size_t usual_words_of(std::string_view kind) {
   return kind == "group" || kind == "range" ? 2 : 0;
 }
 
-bool has_suffix(const ArchiveFile& file) {
-  const std::vector<std::string_view> words = words_of(file.name);
-  return !words.empty() && words.size() > usual_words_of(words.front());
-}
-
 std::string_view version_of(const Archive& archive) {
   if (!archive.is_packed) return kPlainVersion;
-  return std::ranges::any_of(archive.files, has_suffix) ? kSuffixesVersion : kPackedVersion;
+  return std::ranges::any_of(archive.files, has_writer_suffix, &ArchiveFile::name)
+             ? kSuffixesVersion
+             : kPackedVersion;
 }
 
 }  // namespace
@@ -94,6 +91,11 @@ bool is_file_name(std::string_view name) {
   };
   return usual > 0 && (words.size() == usual || words.size() == usual + 1) &&
          std::ranges::all_of(words | std::views::drop(1), is_number);
+}
+
+bool has_writer_suffix(std::string_view file_name) {
+  const std::vector<std::string_view> words = words_of(file_name);
+  return is_file_name(file_name) && words.size() > usual_words_of(words.front());
 }
 
 std::string encode(const Archive& archive) {

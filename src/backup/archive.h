@@ -67,6 +67,8 @@ Result<Archive> decode_archive(std::string_view text);
 
 /// True for the names that a backup gives its files. None of them leads out of the directory.
 bool is_file_name(std::string_view name);
+/// True for a name that ArchiveWriter::own_name() has changed, such as "group-7-5081".
+bool has_writer_suffix(std::string_view file_name);
 /// The list of a backup. kNotFound if there is no backup, or one that was interrupted.
 Result<Archive> read_archive(storage::Storage& storage);
 

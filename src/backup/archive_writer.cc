@@ -42,9 +42,11 @@ Result<ArchiveWriter::Remains> ArchiveWriter::list_remains() {
                                                              : " is not empty: \"" + name + "\""));
   };
   Remains remains{.files = {}, .leftovers = std::move(listing->leftovers)};
+  remains.has_mark = std::ranges::binary_search(listing->files, kMarkName);
   for (const std::string& name : listing->files) {
-    remains.has_mark |= name == kMarkName;
     if (name == kClaimName || name == kMarkName) continue;
+    // Writers use a suffix only after the mark, so this is a user's file, perhaps with a date.
+    if (has_writer_suffix(name) && !remains.has_mark) return not_empty(name);
     if (!is_file_name(name) && name != std::string(kListName) + ".tmp") return not_empty(name);
     remains.files.push_back(name);
   }

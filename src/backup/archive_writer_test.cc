@@ -189,6 +189,15 @@ TEST(ArchiveWriter, OnlyABackupThatReplacesFiles_HasNamesOfItsOwn) {
   EXPECT_TRUE(used.files().at("MANIFEST").starts_with("multiraft backup 3\n"));
 }
 
+TEST(ArchiveWriter, FileOfAUserWithADateInItsName_IsLeftAlone) {
+  for (const char* name : {"registry-2027", "group-7-20270110", "range-2027-01"}) {
+    MemoryStorage storage;
+    storage.put(name, "mine");
+    EXPECT_EQ(save_as(1, storage).code(), StatusCode::kAlreadyExists) << name;
+    EXPECT_EQ(storage.files(), (Objects{{name, "mine"}}));
+  }
+}
+
 /// The writer of a divided base has checked its claim, and its MANIFEST is delayed.
 Status finish_base_after(MemoryStorage& storage, const std::function<void()>& meanwhile) {
   bool is_delayed = false;

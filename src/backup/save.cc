@@ -160,7 +160,7 @@ Status Saver::confirm_plan() {
   if (stored && plan_ && stored->token == plan_->token) return Status::ok();
   plan_.reset();
   return {StatusCode::kAlreadyExists, "the unfinished backup in " + storage_.describe("") +
-                                          " has just been discarded, so it must begin again"};
+                                          " has just been discarded: save it again"};
 }
 
 Result<uint64_t> Saver::join(PiecePlan plan) {
