@@ -272,7 +272,10 @@ Status ArchiveWriter::write_list(const Archive& archive, bool has_draft) {
   // MANIFEST stays too, because every check notices missing files.
   const Result<bool> is_whole = has_draft ? has_files_of(archive) : false;
   if (is_whole && !*is_whole) (void)storage_.remove(list_name);
-  return claimed;
+  if (!is_whole || !*is_whole || place_ == Place::kOwn) return claimed;
+  // A successor that has finished has removed its claim. Any other claim came too late to replace
+  // this backup, and may even be the delayed request of a writer that has ended.
+  return storage::read_small(storage_, kClaimName, kClaimBytesMax) ? Status::ok() : claimed;
 }
 
 }  // namespace multiraft::backup
