@@ -100,8 +100,8 @@ struct ReplicaStatus {
   /// It is installing a snapshot. `raft` and `last_index` already show that snapshot, although the
   /// installation can still fail. `last_term` is that of the former log.
   bool is_installing = false;
-  /// The members that a repeated transfer of leadership must leave out for now, because one has
-  /// failed, and each failure stops writes for an election timeout. Sorted.
+  /// The members to which no transfer of leadership should be retried until their pause has ended.
+  /// A failed transfer starts such a pause, because it stops all writes for a while. Sorted.
   std::vector<ReplicaId> paused_successors;
 };
 

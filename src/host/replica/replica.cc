@@ -302,7 +302,7 @@ void Replica::transfer_leadership(ReplicaId to) {
   services_.activate(*this);
 }
 
-/// It also holds for the target of a transfer that is still under way.
+/// A pause begins with the attempt, so this is also true while a transfer is in progress.
 bool Replica::is_paused_successor(ReplicaId member) const {
   const env::MonotonicTime now = services_.now();
   return transfer_pauses_.are_all_paused(core_->term(), now) ||
