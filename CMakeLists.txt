@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 project(multiraft VERSION 0.6.0 LANGUAGES CXX C)
 # The version that binaries and packages report. A release has no suffix.
-set(MR_VERSION ${PROJECT_VERSION}-dev)
+set(MR_VERSION ${PROJECT_VERSION})
 
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

@@ -59,7 +59,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: "multiraft:0.6.0-dev"
+          image: "multiraft:0.6.0"
           command: [multiraftctl, backup, follow]
           args:
             - "s3://BUCKET/PREFIX"

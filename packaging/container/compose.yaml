@@ -2,7 +2,7 @@
 name: multiraft
 
 x-container: &container
-  image: multiraft:0.6.0-dev
+  image: multiraft:0.6.0
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -134,7 +134,7 @@ spec:
         # BEGIN ZONES
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
-          image: "multiraft:0.6.0-dev"
+          image: "multiraft:0.6.0"
           command:
             - /usr/share/multiraft/container/find-zone
             - /etc/multiraft/zone/name
@@ -165,7 +165,7 @@ spec:
         # other files are links, which follow their Secret. A pod without its own key uses a key in
         # the shared Secret. The script is here because the images of earlier releases lack it.
         - name: pick-key
-          image: "multiraft:0.6.0-dev"
+          image: "multiraft:0.6.0"
           workingDir: /etc/multiraft/security
           command:
             - sh
@@ -200,7 +200,7 @@ spec:
             - {name: keys, mountPath: /etc/multiraft/keys, readOnly: true}
       containers:
         - name: multiraft
-          image: "multiraft:0.6.0-dev"
+          image: "multiraft:0.6.0"
           command: [/usr/share/multiraft/container/start-node]
           env:
             - name: CLUSTER_SIZE
@@ -293,7 +293,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   # The pod of a Job cannot be changed, so another pod gets another name.
-  name: multiraft-security-f0810e0e
+  name: multiraft-security-5b1a1d19
 spec:
   ttlSecondsAfterFinished: 30
   template:
@@ -309,7 +309,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
-          image: "multiraft:0.6.0-dev"
+          image: "multiraft:0.6.0"
           command:
             - /usr/share/multiraft/container/create-secret
             - multiraft-security
