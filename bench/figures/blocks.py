@@ -250,6 +250,20 @@ def follow(run: Recording) -> list[str]:
         of {run.options["keys"]:,} keys is back in {run.text("prefix", "seconds")} seconds.""")]
 
 
+def points(run: Recording) -> list[str]:
+    total_ms = run.value("all", "nodes_ms") + run.value("all", "agent_ms")
+    return [paragraph(f"""With {run.options["ranges"]:,} ranges, a restore point costs the nodes and
+        the agent {duration(total_ms)} of CPU time, which is {run.text("ratios", "cpu_ratio")} times
+        as much as with a tenth of the ranges.""")]
+
+
+def large_backup(run: Recording) -> list[str]:
+    memory_mib = max(run.value(case, "node_memory_mib") for case in ("save", "restore"))
+    return [paragraph(f"""With {run.options["mib"]:,} MiB and `-memory_mb=1024`, three nodes save
+        {run.text("save", "mib_per_s")} MiB/s and restore {run.text("restore", "mib_per_s")} MiB/s.
+        The peak memory of a node is {rounded(memory_mib)} MiB.""")]
+
+
 def tail(run: Recording) -> list[str]:
     return [paragraph(f"""At {run.options["rate"]:,} requests per second, half of them writes, the
         p99 is {duration(run.value("calm", "p99_ms"))}. It is {run.text("splits", "p99_to_calm")}

@@ -60,6 +60,10 @@ BENCHMARKS = {
     "backup": Benchmark("bench/backup/run", "--mib 20 --rounds 1", {"backup": blocks.backup}),
     "follow": Benchmark("bench/backup/follow --rounds 3", "--rounds 1 --seconds 6 --keys 2000",
                         {"follow": blocks.follow}),
+    "points": Benchmark("bench/backup/points", "--ranges 100 --seconds 2 --rounds 1",
+                        {"points": blocks.points}),
+    "large-backup": Benchmark("bench/backup/run --large --mib 3000 --rounds 3",
+                              "--mib 20 --rounds 1", {"large backup": blocks.large_backup}),
     "growth": Benchmark("bench/growth/run --rounds 3", f"{ONCE} --data-mb 40 --ranges 20",
                         {"growth": blocks.growth}),
 }
