@@ -32,6 +32,7 @@ IMAGE_USER = 10001
 ASSIGNED_USER = 1_000_660_000
 RESTART_PAUSE_S = 3
 
+SYSTEM_DIRECTORIES = ("/usr/bin", "/usr/lib", "/usr/lib64", "/dev", "/proc")
 # The API server would pass these two commands on to a kubelet.
 KUBECTL = """#!/bin/bash
 words=("$@")
@@ -44,12 +45,10 @@ esac
 """
 
 
-def system_directories() -> set[str]:
-    """Where the binaries and the scripts find their programs and libraries."""
+def library_directories() -> set[str]:
+    """Those outside the system's own, such as that of the compiler's C++ runtime."""
     libraries = subprocess.check_output(["ldd", BIN / "multiraft"], text=True)
-    others = set(re.findall(r"=> (/(?!lib/)\S+)/", libraries))
-    return {"/usr/bin", "/usr/lib", "/usr/lib64", "/dev", "/proc",
-            *(path for path in others if not path.startswith("/usr/lib/"))}
+    return set(re.findall(r"=> (/(?!lib/|usr/lib/)\S+)/", libraries))
 
 
 class Pod:
@@ -125,7 +124,7 @@ class Pod:
         assert self.volumes is not None
         container = self.containers[0]
         root = self.directory / f"root-{container['name']}"
-        mounts = [(path, path, True) for path in self.kubelet.system]
+        mounts = [(path, path, True) for path in (*SYSTEM_DIRECTORIES, *self.kubelet.libraries)]
         mounts += [(str(BIN), "/usr/local/bin", True),
                    (str(IMAGE), "/usr/share/multiraft/container", True),
                    (str(self.kubelet.directory / "names"), "/etc/names", True)]
@@ -145,8 +144,9 @@ class Pod:
         steps = [["hostname", self.name], ["mount", "-o", "bind,ro", str(root), str(root)]]
         steps += [["mount", "-o", "rbind,ro" if is_read_only else "rbind", source,
                    f"{root}{target}"] for source, target, is_read_only in mounts]
-        variables = {"PATH": "/usr/local/bin:/usr/bin", **IMAGE_VARIABLES, **self.api_variables,
-                     **environment_of(self.object, container)}
+        variables = {"PATH": "/usr/local/bin:/usr/bin",
+                     "LD_LIBRARY_PATH": ":".join(self.kubelet.libraries), **IMAGE_VARIABLES,
+                     **self.api_variables, **environment_of(self.object, container)}
         network = ["ip", "netns", "exec", self.kubelet.network.namespace(self.machine)] \
             if self.machine else []
         # A change of the user clears the signal that ends the process with the test.
@@ -228,7 +228,7 @@ class Kubelet:
                  directory: pathlib.Path) -> None:
         self.plane, self.namespace, self.network = plane, namespace, network
         self.directory, self.path = directory, f"/api/v1/namespaces/{namespace}"
-        self.system = sorted(system_directories())
+        self.libraries = sorted(library_directories())
         self.pods: dict[str, Pod] = {}
         self.ready_counts: list[int] = []  # Of the nodes, after each change.
         self.closing = threading.Event()

@@ -224,7 +224,7 @@ def test_PositionThatNoHeaderCanHold_IsSentInBodies(new_cluster):
     assert acknowledge(node, "all", checkpoint.id).status == 204
     with watch_from(node, None) as events:
         assert len(take_through_checkpoint(events, 0)[1].id) > 32 * 1024
-    too_long = {"position": "1" * (5 << 20)}
+    too_long = {"position": "1" * (33 << 20)}
     assert problem_of(node.request("POST", "/v1/watch", too_long)) == (413, "body_too_large")
 
 

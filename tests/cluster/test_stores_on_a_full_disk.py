@@ -37,6 +37,8 @@ def has_count(store, node_id, keys):
         status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
     except TimeoutError:  # The replica is still waiting for its snapshot.
         return False
+    except ConnectionResetError:  # The node has relayed the call to the replica that now waits.
+        return False
     return status == 200 and int(response.get("count", 0)) == keys
 
 

@@ -13,7 +13,7 @@ from .testbed import LOCKED_KEY, SPLIT_PREFIX, Testbed
 
 PINNED_PREFIX, OLD_PREFIX = "q/", "qq/"
 OLD_KEYS = [f"{OLD_PREFIX}{n}" for n in range(50)]
-DAY_S, FEEDS, FORGOTTEN_SNAPSHOTS, POSITION_BYTES = 86_400, 200, 8, 4 * MIB
+DAY_S, FEEDS, FORGOTTEN_SNAPSHOTS, POSITION_BYTES = 86_400, 200, 8, 32 * MIB
 WIDE_FEED = "/v1/feeds/wide"
 CHECKPOINTS = f"/v1/watch?prefix={SPLIT_PREFIX}&checkpoint=100ms"
 GONE = ("410",)  # Other shapes may have filled the history, so that its pins were dropped.
