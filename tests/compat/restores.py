@@ -9,7 +9,7 @@ import json
 import pathlib
 
 from archives import end, save_states
-from contents import SHARDED, Json, get_json, group_space
+from contents import SHARDED, Json, etag_of, get_json, group_space
 from dates import FUTURE, Clock
 from expected import Expected
 from exports import start_node
@@ -44,6 +44,11 @@ def value_of(key: str) -> bytes:
     return f"the saved value of {key}".encode()
 
 
+def restored_etag(node: Node) -> int:
+    """Of the key that the unfinished restore has loaded."""
+    return etag_of(node.ask("GET", "/v1/kv/n"))
+
+
 def port_of(store: int) -> int:
     return 23800 + store
 
@@ -74,14 +79,15 @@ def save_backup(clock: Clock, backup: pathlib.Path) -> None:
         clock.ctl("--endpoints", writer.node.url, "backup", "save", backup)
 
 
-def restore_backups(clock: Clock, node: Node, backup: pathlib.Path) -> None:
+def restore_parts(clock: Clock, node: Node, backup: pathlib.Path) -> None:
     """Each partial restore loads its first range, and is interrupted at its second one."""
     restore = ["backup", "restore", backup, "--yes", "--parallel=1"]
-    clock.ctl("--endpoints", node.url, *restore)
+    saved_etag = restored_etag(node)
     assert node.ask("DELETE", "/v1/kv?start=a").status == 204
     interrupt(clock, node, value_of("b"), *restore, "--start", "a", "--end", "m")
     clock.ctl("--endpoints", node.url, "backup", "abandon", "--yes")
     interrupt(clock, node, value_of("z"), *restore, *UNFINISHED_PART)
+    assert restored_etag(node) > saved_etag
 
 
 def import_snapshots(clock: Clock, cluster: Cluster) -> Json:
@@ -105,16 +111,20 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     save_backup(clock, directory / "backup")
     node = start_with_stores(cluster, clock, recipe)
     cluster.wait_placed(1)
+    clock.ctl("--endpoints", node.url, "backup", "restore", directory / "backup", "--yes")
     store = import_snapshots(clock, cluster)
-    restore_backups(clock, node, directory / "backup")
+    restore_parts(clock, node, directory / "backup")
     restores = get_json(node, "/v1/restores")["restores"]
     assert [each["state"] for each in restores] == ["finished", "abandoned", "unfinished"]
+    expected = {"restores": restores, "store": store, "etag": restored_etag(node)}
+    expected["epoch"] = get_json(node, "/v1/cluster")["epoch"]
+    assert expected["epoch"]["cause"] == "restore"
     if recipe.saved:
         save_states(node)
         for group in (IMPORTED, HALF_IMPORTED):
             assert node.ask("POST", f"/v1/groups/{group}/snapshot").status == 200
     end([node], killed=True)
-    save_expected(directory, {"restores": restores, "store": store})
+    save_expected(directory, expected)
     pack(directory, [EXPECTED, "1", "backup", *SNAPSHOTS], out / f"{recipe.name}.tar.xz")
 
 

@@ -58,7 +58,8 @@ def make(directory: pathlib.Path) -> None:
     for suffix in ("crt", "key"):
         (clients / f"admin.{suffix}").rename(clients / f"issued.{suffix}")
     for step, source in enumerate(("init", "rotation-1", "rotation-2"), 1):
-        clock.ctl("security", "rotate", copy(source, f"rotation-{step}"), "--step", step)
+        scope = ["--keep-clients"] if step == 1 else []  # node_directories.py replaces them.
+        clock.ctl("security", "rotate", copy(source, f"rotation-{step}"), "--step", step, *scope)
     copy("init", "without-client-ca", without=("client-ca.crt", "client-ca.key"))
     copy("init", "without-admin-token", without=("admin.token", "client-ca.key"))
 

@@ -10,6 +10,7 @@ from restores import (
     RECIPES,
     UNFINISHED_PART,
     import_command,
+    restored_etag,
     start_with_stores,
     store_of,
     value_of,
@@ -70,5 +71,8 @@ def test_InterruptedRestores_StayClosed_AndAreResumed(cluster, release, recipe):
     unpack(release / f"{recipe.name}.tar.xz", cluster.folder)
     expected, clock = load_expected(cluster.folder), Clock(cluster.folder, NEXT_DAY)
     node = start_with_stores(cluster, clock, recipe)
+    if "epoch" in expected:
+        assert restored_etag(node) == expected["etag"]
+        assert expected["epoch"].items() <= get_json(node, "/v1/cluster")["epoch"].items()
     check_backup_is_resumed(node, clock, cluster.folder / "backup", expected["restores"])
     check_import_is_resumed(cluster, clock, expected["store"])

@@ -75,8 +75,8 @@ def test_Rotation_IsCompletedByTodaysClient(cluster, directory, clock, done):
     node = start(cluster.add(1), clock, path)
     assert user_of(node, token=tokens_in(path)[0]) == "admin"
     assert user_of(node, directory / "admin") == "admin"
-    is_kept = done and not (directory / "rotation-1/client-ca.crt.old").exists()
-    assert user_of(node, directory / "clients/issued") == ("admin" if is_kept else None)
+    # The recorded rotations keep the client CA, whereas a new one replaces it.
+    assert user_of(node, directory / "clients/issued") == ("admin" if done else None)
 
 
 @pytest.mark.smoke
