@@ -5,16 +5,18 @@ import datetime
 import json
 import pathlib
 
+from appends import write_appends
 from bucket import save_through_s3
-from contents import SHARDED, get_json, group_space, read_groups, read_ranges
-from counters import write_counters, write_stamped
+from contents import SHARDED, etag_of, get_json, group_space, read_groups, read_ranges
+from counters import write_counter_rules, write_counters, write_stamped
 from dates import FUTURE, PAST, Clock
-from expected import Expected
+from expected import Expected, record_etags
 from harness import Cluster, Node, eventually
 from packing import EXPECTED, pack, recording_cluster
 from writer import Writer
 
 GROUPS = (1, 7)
+MANAGED_GROUPS = (10, 11)  # The first is in the saved registry, and the second in its log.
 SPACES = (SHARDED, *map(group_space, GROUPS))
 RULES = {
     "tail": {"start": "t", "constraints": ["disk!=tape"]},
@@ -101,6 +103,22 @@ def write_round(writer: Writer, round_: str) -> None:
         writer.write_by_original_route(group, group_space(group), f"original/{round_}")
 
 
+def write_version_7(writer: Writer, round_: str, managed: int, deleted: int) -> None:
+    """The deleted group is created twice, because only a reused number gets a floor."""
+    if writer.expected.cluster_version < 7:
+        return
+    write_counter_rules(writer, round_)
+    for space in SPACES[:2]:
+        write_appends(writer, space, round_)
+    writer.send(201, "POST", "/v1/groups", {"id": managed, "target_voters": 3})
+    path = f"/v1/groups/{deleted}"
+    for _ in range(2):
+        writer.send(201, "POST", "/v1/groups", {"id": deleted, "members": [1]})
+        etag = etag_of(writer.send(204, "PUT", f"{path}/kv/k", b"v"))
+        writer.send(204, "DELETE", path, If_Match=writer.send(200, "GET", path).headers["ETag"])
+    writer.expected.deleted_groups[str(deleted)] = etag
+
+
 def write_history(cluster: Cluster, writer: Writer) -> None:
     """Leaves each kind of change both in the states and, after them, in the logs."""
     ids = list(cluster.nodes)
@@ -116,6 +134,7 @@ def write_history(cluster: Cluster, writer: Writer) -> None:
     writer.send(200, "PUT", "/v1/placement/rules/tail", RULES["tail"])
     write_round(writer, "2")
     writer.merge(b"c")
+    write_version_7(writer, "2", MANAGED_GROUPS[0], deleted=20)
     save_states(cluster[1])
     writer.send(200, "PUT", "/v1/groups/7/members", ids)  # The others get it as a snapshot.
     for node in list(cluster)[1:]:
@@ -123,10 +142,12 @@ def write_history(cluster: Cluster, writer: Writer) -> None:
         save_states(node)
     writer.split(b"e")
     writer.split(b"\xff\xfe")
-    writer.send(200, "PUT", "/v1/placement/rules/binary", RULES["binary"])
+    writer.send(200, "PUT", "/v1/placement/rules/binary", RULES["binary"], If_None_Match="*")
+    write_version_7(writer, "3", MANAGED_GROUPS[1], deleted=21)
     write_round(writer, "3")
     writer.merge(b"k")
     writer.note_layout()
+    writer.expected.record_etags = record_etags(writer.node)
 
 
 def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:

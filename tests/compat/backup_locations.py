@@ -3,12 +3,17 @@
 The node has changes that its followers have not saved yet.
 """
 
+import contextlib
+import json
 import pathlib
+import re
+import time
+from collections.abc import Iterator
 
 from archives import end, save_states
 from bucket import download
 from change_log import ChangeLog
-from contents import Json
+from contents import SHARDED, Item, Json, read_items
 from dates import FUTURE, HOUR_S, Clock
 from exports import start_node
 from following import QUICKLY, Location
@@ -16,6 +21,7 @@ from harness import Cluster, Node, eventually
 from interruption import interrupt
 from packing import EXPECTED, pack, recording_cluster, save_expected
 from s3_mock import MockS3
+from store_history import add_store_node
 
 ARCHIVE = "backup-locations.tar.xz"
 HALF_RESTORED = "backup-locations-half-restored.tar.xz"
@@ -26,12 +32,41 @@ KEY_FILE, BUCKET = "backup.key", "bucket"
 LARGE_VALUES = {f"large/{digit}": digit * (3 << 20) for digit in "123"}
 GROUP_KEY = "/v1/groups/1/kv/follower"
 UNCHANGED_KEY = "/v1/groups/7/kv/k"  # The first set of groups has no copy of it.
+SINCE_0_6 = ("GAP-*", "INTERIM", "verification/*")
 KEEP_S = 30 * 24 * HOUR_S
 
 
 def location_of(name: str, directory: pathlib.Path, s3: MockS3, clock: Clock) -> Location:
     options = ["--key-file", directory / KEY_FILE] if name.endswith("-encrypted") else []
     return Location(f"s3://backups/{name}", directory, options, s3.environment() | clock.env)
+
+
+def bases_of(location: Location, node: Node) -> set[str]:
+    bases = set(re.findall(r"bases/[\w.-]+", location.run(node, "inspect").stdout))
+    assert bases
+    return bases
+
+
+def gaps_of(location: Location, node: Node) -> list[Json]:
+    return list(json.loads(location.run(node, "inspect", "-o", "json").stdout)["gaps"])
+
+
+def items_of(node: Node) -> dict[bytes, Item]:
+    items: dict[bytes, Item] = read_items(node, SHARDED)
+    items.pop(b"tick", None)  # Location.next_point() writes and deletes it.
+    return items
+
+
+@contextlib.contextmanager
+def restored_node(location: Location, clock: Clock, *options: str) -> Iterator[Node]:
+    """The node of a new cluster, into which the location has been restored."""
+    with recording_cluster() as target:
+        node = add_store_node(target, [])
+        node.env = clock.env
+        node.start().wait_ready()
+        target.wait_placed(1)
+        location.run(node, "restore", "--yes", *options)
+        yield node
 
 
 def follow(location: Location, node: Node, log: ChangeLog, clock: Clock, *options: str) -> Json:
@@ -53,17 +88,39 @@ def delete_span(node: Node, log: ChangeLog, prefix: str) -> None:
     node.start().wait_ready()
 
 
+def pause_feed(location: Location, node: Node, log: ChangeLog, clock: Clock) -> None:
+    """A fence stops the checkpoints so briefly that only the agent's file GAP-N shows the gap."""
+    location.next_point(node, clock.shift_s)
+    holder = f"holder-{len(log.changes)}"
+    fence = log.writer.send(200, "POST", "/v1/fences", {"prefix": "w/", "holder": holder})
+    path = f"/v1/fences/{fence.json()['id']}"
+    log.writer.send(200, "POST", path, {"holder": holder, "phase": "all"})
+    log.put({"in-the-gap": holder})
+    time.sleep(6)
+    log.writer.send(204, "DELETE", f"{path}?holder={holder}")
+    location.next_point(node, clock.shift_s)
+    assert gaps_of(location, node)[-1]["length"] != "0 s"
+
+
 def record_points(location: Location, node: Node, log: ChangeLog, clock: Clock) -> list[Json]:
-    """The second follower starts a segment without a base, and saves group 1 on its own."""
+    """Later followers start segments without a base, and save a regular and an interim set."""
     log.writer.send(204, "PUT", GROUP_KEY, b"first")
     log.put_span("span/")
     first = follow(location, node, log, clock, f"--keep={KEEP_S}s")
     log.write_round("between-the-followers")
-    log.writer.send(204, "PUT", GROUP_KEY, b"second")
-    follower = location.follow([node], *QUICKLY, "--groups-every", "1s")
-    eventually(lambda: "groups/" in location.run(node, "inspect").stdout, "the groups are saved")
-    follower.terminate()
-    follower.wait(60)
+
+    def count_sets() -> int:
+        return str(location.run(node, "inspect").stdout).count("groups/")
+
+    for value, interval in ((b"regular", "1s"), (b"second", "1h")):
+        log.writer.send(204, "PUT", GROUP_KEY, value)
+        sets = count_sets()
+        follower = location.follow([node], *QUICKLY, "--groups-every", interval)
+        eventually(lambda: count_sets() > sets, "the groups are saved", 60)
+        if value == b"second":
+            pause_feed(location, node, log, clock)
+        follower.terminate()
+        follower.wait(60)
     delete_span(node, log, "span/")
     return [{**first, "group": "first"}, {**follow(location, node, log, clock), "group": "second"}]
 
@@ -98,10 +155,11 @@ def make(cluster: Cluster, s3: MockS3, out: pathlib.Path) -> None:
     log.writer.send(201, "POST", "/v1/groups", {"id": 7, "members": [1]})
     log.writer.send(204, "PUT", UNCHANGED_KEY, b"unchanged")
     log.write_round("base")
-    points = {}
+    points, gaps = {}, {}
     for name in CONTINUOUS:
         with location_of(name, directory, s3, clock) as location:
             points[name] = record_points(location, node, log, clock)
+            gaps[name] = gaps_of(location, node)
     log.write_round("unsaved")
     for key, value in LARGE_VALUES.items():
         log.put({key: value})
@@ -113,9 +171,9 @@ def make(cluster: Cluster, s3: MockS3, out: pathlib.Path) -> None:
     download(s3, directory / BUCKET)
     record_half_restored(clock, restore_command(directory, points[CONTINUOUS[0]][0]), out)
     mark_as_suspect(clock, directory / BUCKET / CONTINUOUS[0])
-    for pattern in ("*.suspect", "LAST", "keep_*", "ages_*", "hold_*"):
+    for pattern in ("*.suspect", "LAST", "keep_*", "ages_*", "hold_*", *SINCE_0_6):
         assert any((directory / BUCKET).rglob(pattern)), f"no location has {pattern}"
-    save_expected(directory, {"changes": log.changes, "points": points})
+    save_expected(directory, {"changes": log.changes, "points": points, "gaps": gaps})
     pack(directory, [EXPECTED, KEY_FILE, BUCKET, "1"], out / ARCHIVE)
 
 

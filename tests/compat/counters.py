@@ -1,4 +1,4 @@
-"""Writes counters and requests with an Idempotency-Time, which need cluster version 4."""
+"""Writes counters and requests with an Idempotency-Time."""
 
 import json
 
@@ -43,6 +43,32 @@ def write_counters(writer: Writer, space: str, round_: str) -> None:
             failed = writer.send_stamped(422, "POST", f"{space}/txn", additions(addends))
             assert failed.json()["code"] == code, failed
         writer.put(space, key.encode(), b"0")
+
+
+def write_counter_rules(writer: Writer, round_: str) -> None:
+    """Needs cluster version 7. Each change is made within one range, and then across ranges."""
+
+    def send(status: int, keys: list[str], kind: str, **fields: object) -> None:
+        body = json.dumps({"then": [{kind: {"key": key, **fields}} for key in keys]})
+        writer.send_stamped(status, "POST", "/v1/txn", body)
+
+    for areas in ("b", "bt"):
+        bounded, zero, highest = (
+            [f"{area}/{round_}/{name}-{areas}" for area in areas]
+            for name in ("bounded", "zero", "highest")
+        )
+        send(200, bounded, "add", by="5", at_most="5", contested=True)
+        send(422, bounded, "add", by="1", at_most="5")
+        send(422, bounded, "add", by="-4", at_least="2", sum=False)
+        send(200, bounded, "add", by="-3", at_least="2", sum=False)
+        for by in ("2", "-2"):
+            send(200, zero, "add", by=by, delete_at_zero=True)
+        send(412, zero, "put", value="it has no TTL to keep", keep_ttl=True)
+        for to in ("-7", "9", "8"):
+            send(200, highest, "max", to=to)
+        for keys, value in ((bounded, b"2"), (highest, b"9")):
+            for key in map(str.encode, keys):
+                writer.items(SHARDED)[key] = Item(value, writer.stored(SHARDED, key).etag)
 
 
 def write_stamped(writer: Writer, space: str, round_: str) -> None:

@@ -42,6 +42,17 @@ def layout_of(node: Node) -> Json:
     }
 
 
+def record_etags(node: Node) -> dict[str, str]:
+    """The ETags of all explicit groups, placement rules and users, by their paths."""
+    lists = (("/v1/groups", "id"), ("/v1/placement/rules", "id"), ("/v1/auth/users", "name"))
+    return {
+        f"{path}/{record[name]}": record["etag"]
+        for path, name in lists
+        for record in get_json(node, path)[path.rpartition("/")[2]]
+        if "etag" in record
+    }
+
+
 @dataclasses.dataclass
 class Expected:
     spaces: dict[str, dict[bytes, Item]] = dataclasses.field(default_factory=dict)
@@ -52,6 +63,12 @@ class Expected:
     layout: Json = dataclasses.field(default_factory=dict)
     # The archives of b6a4667 do not name their version.
     cluster_version: int = 2
+    # The other fields are empty before 0.6.0, and a backup has none of them.
+    record_etags: dict[str, str] = dataclasses.field(default_factory=dict)
+    # The id of the last append, by keyspace.
+    last_appends: dict[str, str] = dataclasses.field(default_factory=dict)
+    # The last ETag of a key in each deleted group, by its number.
+    deleted_groups: dict[str, int] = dataclasses.field(default_factory=dict)
 
     def save(self, path: pathlib.Path) -> None:
         fields = dict(vars(self))
@@ -117,6 +134,8 @@ class Expected:
     def check_layout(self, node: Node) -> None:
         node.ask("GET", f"{SHARDED}/placement")  # Its answer needs a leader of the registry.
         eventually(lambda: layout_of(node) == self.layout, f"node {node.id} has {self.layout}")
+        if self.record_etags:
+            assert self.record_etags.items() <= record_etags(node).items()
 
     def check(self, node: Node) -> None:
         self.check_layout(node)

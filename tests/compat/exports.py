@@ -2,16 +2,19 @@
 
 import pathlib
 
+from archives import end
 from contents import SHARDED, read_ranges
 from dates import FUTURE, HOUR_S, YEAR_S, Clock
 from expected import Expected
 from harness import Cluster, Node, eventually
+from history import Snapshot
 from interruption import interrupt
-from packing import EXPECTED, pack, recording_cluster
+from packing import EXPECTED, pack, recording_cluster, save_expected
 from writer import ODD_KEYS, Writer
 
 ARCHIVE = "exports.tar.xz"
 UNFINISHED = "exports-unfinished.tar.xz"
+OF_SNAPSHOT = "export-of-snapshot.tar.xz"
 MANY_KEYS = [f"many/{number:04}" for number in range(1100)]  # An export reads 1,000 per request.
 FILES = ("keys.jsonl", "keys.csv")
 # Text that CSV must quote, protect from spreadsheets, or encode in base64.
@@ -44,6 +47,17 @@ def record_unfinished(writer: Writer, clock: Clock, out: pathlib.Path) -> None:
     pack(directory, files, out / UNFINISHED)
 
 
+def record_of_snapshot(node: Node, clock: Clock, out: pathlib.Path) -> None:
+    """The archive also has the node, which has the snapshot."""
+    directory, snapshot = node.state_dir.parent, Snapshot(node, prefix="many/", ttl=HOUR_S)
+    export = ["export", "many/", "--file", directory / "pinned.csv", "--snapshot-id", snapshot.id]
+    interrupt(clock, node, b"page_token", *export)
+    end([node], killed=True)
+    save_expected(directory, {"snapshot": snapshot.id})
+    files = [EXPECTED, "1", "pinned.csv.partial", "pinned.csv.partial.source"]
+    pack(directory, files, out / OF_SNAPSHOT)
+
+
 def record(out: pathlib.Path) -> None:
     with recording_cluster() as cluster:
         clock, expected = Clock(cluster.folder, FUTURE), Expected()
@@ -63,3 +77,4 @@ def record(out: pathlib.Path) -> None:
         expected.save(cluster.folder / EXPECTED)
         pack(cluster.folder, [EXPECTED, *FILES], out / ARCHIVE)
         record_unfinished(writer, clock, out)
+        record_of_snapshot(node, clock, out)

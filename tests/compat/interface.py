@@ -84,6 +84,15 @@ LATER_REQUESTS: list[Request] = [
     ("POST", "/v1/txn/release", {"keys": RESERVED, "id": "1"}),
     ("PUT", "/v1/feeds/compact", {"prefix": "k", "compact": True}),
     ("POST", "/v1/feeds/compact/open", {}),
+    ("PUT", "/v1/feeds/parts", {"prefix": "k", "parts": ["km"]}),
+    ("POST", "/v1/feeds/parts/open", {"part": 1}),
+    ("POST", "/v1/txn", {"then": [{"add": {"key": "n", "by": "1", "at_most": "0"}}]}),
+    ("POST", "/v1/txn", {"then": [{"max": {"key": "n", "to": "9", "contested": True}}]}),
+    ("POST", "/v1/txn", {"then": [{"append": {"prefix": "log/", "value": "v"}}]}),
+    ("POST", "/v1/txn", {"then": [{"put": {"key": "none", "value": "v", "keep_ttl": True}}]}),
+    *(("POST", "/v1/fences", {"prefix": "w/", "holder": name, "note": "n"}) for name in "ab"),
+    ("POST", "/v1/backups/b/events", {"type": "point_requested"}),
+    ("POST", "/v1/cluster/epoch", {"previous": "7-0"}),
     *(
         ("GET", path, None)
         for path in (
@@ -92,7 +101,8 @@ LATER_REQUESTS: list[Request] = [
             "/v1/placement/rules/r /v1/groups/1/members /v1/cluster /v1/nodes/1 /v1/operations "
             "/v1/health /v1/events?limit=1 /readyz?caught_up /v1/nodes/2/ok-to-stop /v1/restores "
             "/v1/nodes/1/set-aside /v1/nodes/1/set-aside/1-1 /v1/feeds /v1/feeds/f /v1/feeds/gone "
-            "/v1/backups /v1/backups/b /v1/backups/gone /v1/zones/none/ok-to-stop /v1/snapshots"
+            "/v1/backups /v1/backups/b /v1/backups/gone /v1/zones/none/ok-to-stop /v1/snapshots "
+            "/v1/feeds/parts /v1/fences /v1/fences/999999 /v1/ranges/top"
         ).split()
     ),
 ]

@@ -1,6 +1,5 @@
 """Kills multiraftctl at a chosen request, so that it leaves its work unfinished."""
 
-import os
 import subprocess
 
 from dates import Clock
@@ -16,8 +15,7 @@ def interrupt(clock: Clock, node: Node, marker: bytes, *arguments: object) -> st
     proxy = HoldingProxy(node.api_port, marker, freezes=True)
     with proxy:
         command = [f"{BIN}/multiraftctl", f"--endpoints={proxy.address}", "--timeout=60"]
-        env = {**os.environ, **clock.env}
-        with subprocess.Popen([*command, *map(str, arguments)], env=env) as client:
+        with subprocess.Popen([*command, *map(str, arguments)], env=clock.command_env) as client:
             try:
                 eventually(
                     lambda: proxy.is_holding.is_set() or client.poll() is not None,

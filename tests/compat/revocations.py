@@ -63,7 +63,11 @@ def revoke_clients(clock: Clock, node: Node, record: Json, round_: int) -> None:
             record[kind][name] = fate != "revoked"
 
 
-def add_and_remove_node(cluster: Cluster, clock: Clock, record: Json, node_id: int) -> None:
+def add_and_remove_node(
+    cluster: Cluster, clock: Clock, record: Json, node_id: int, is_lost: bool = False
+) -> None:
+    """A lost node has the only copy of a group, and is removed by a recovery."""
+
     def listed(kind: str) -> list[Json]:
         return list(get_json(cluster[1], REVOCATIONS)[kind])
 
@@ -73,7 +77,11 @@ def add_and_remove_node(cluster: Cluster, clock: Clock, record: Json, node_id: i
         lambda: [n["fingerprint"] for n in listed("nodes")[1:] if n["revoked_on_removal"]],
         f"node {node_id} reports its key",
     )
-    clock.ctl(*admin_options(cluster[1]), "node", "remove", node_id, "--yes")
+    if is_lost:
+        assert node.ask("POST", "/v1/groups", {"id": 7, "members": [node_id]}).status == 201
+        node.kill()
+    removal = ["unsafe", "recover", "--lost"] if is_lost else ["node", "remove"]
+    clock.ctl(*admin_options(cluster[1]), *removal, node_id, "--yes")
     eventually(lambda: key in [r["fingerprint"] for r in listed("revocations")], "it is revoked")
     node.kill()
     record["nodes"][f"nodes/{node_id}/tls"] = False
@@ -107,6 +115,8 @@ def make(cluster: Cluster, out: pathlib.Path) -> None:
         revoke_clients(clock, node, record, round_)
         add_and_remove_node(cluster, clock, record, 1 + round_)
         give_up_a_port(node, record, round_)
+    # This comes last, because no revocation is confirmed for half a minute after it.
+    add_and_remove_node(cluster, clock, record, 4, is_lost=True)
     record["listed"] = get_json(node, REVOCATIONS)
     save_expected(directory, record)
 

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+from collections.abc import Iterable
 from typing import Any
 
 from contents import Json, get_json
@@ -16,6 +17,7 @@ from stores import Store, b64
 GROUP = 20
 PORT = 23790
 SETTINGS: Json = {"quota_bytes": 50_000_000, "progress_s": 7, "requests_per_s": 90_000}
+LIMITS = ("max_request_bytes", "max_txn_ops")
 FIRST_REVISION = 1000
 ALL_KEYS: Json = {"key": b64(b"\0"), "range_end": b64(b"\0")}
 SHORT_LEASE = {"ID": 999, "TTL": 3}
@@ -115,9 +117,17 @@ class RecordedStore(Store):
             "roles": {role: self.call("auth/role/get", {"role": role})["perm"] for role in roles},
         }
 
-    def settings(self) -> Json:
+    def settings(self, names: Iterable[str] = ("port", *SETTINGS)) -> Json:
         etcd = get_json(self.node, f"/v1/groups/{self.group}")["etcd"]
-        return {name: etcd[name] for name in ("port", *SETTINGS)}
+        return {name: etcd[name] for name in names}
+
+
+def limit_store(store: RecordedStore, round_: int) -> None:
+    """Each round lowers another limit, with a conditional request."""
+    path, limit = f"/v1/groups/{store.group}", {LIMITS[round_ - 1]: (200_000, 6)[round_ - 1]}
+    unchanged = {"If-Match": store.node.ask("GET", path).headers["ETag"]}
+    response = store.node.ask("PATCH", path, {"etcd": limit}, unchanged)
+    assert response.status == 200, response
 
 
 def write_store(store: RecordedStore, round_: int) -> int:
@@ -164,6 +174,7 @@ def describe_store(store: RecordedStore, compacted: int) -> Json:
         "events": store.events(compacted + 1, revision),
         "leases": store.leases(),
         "accounts": store.accounts(),
+        "limits": store.settings(LIMITS),
     }
 
 
@@ -178,6 +189,10 @@ def check_contents(store: RecordedStore, record: Json) -> None:
     assert store.keys_at() == record["states"][-1]
     assert store.leases() == record["leases"]
     assert store.accounts() == record["accounts"]
+    if limits := record.get("limits"):
+        assert store.settings(LIMITS) == limits
+        reads = [{"request_range": ALL_KEYS}] * (limits["max_txn_ops"] + 1)
+        assert "too many operations" in store.post("kv/txn", {"success": reads})[1]["message"]
 
 
 def check_history(store: RecordedStore, record: Json) -> None:

@@ -1,6 +1,5 @@
 """The backups in a release's bucket are restored, and today's follower continues them."""
 
-import re
 import shutil
 
 import pytest
@@ -13,17 +12,22 @@ from backup_locations import (
     KEEP_S,
     SINGLE,
     UNCHANGED_KEY,
+    bases_of,
     follow,
+    gaps_of,
+    items_of,
     location_of,
     restore_command,
+    restored_node,
 )
 from bucket import upload
 from change_log import ChangeLog
-from contents import SHARDED, get_json, read_items
+from contents import get_json
 from dates import HOURS_LATER, Clock
 from exports import start_node
+from following import seconds_of, time_text
 from harness import eventually
-from packing import BEFORE_0_5, load_expected, recording_cluster, releases_since_0_4, unpack
+from packing import BEFORE_0_5, BEFORE_0_6, load_expected, releases_since_0_4, unpack
 from s3_mock import MockS3
 
 pytestmark = pytest.mark.parametrize("release", releases_since_0_4(ARCHIVE), ids=lambda p: p.name)
@@ -42,23 +46,16 @@ def location(cluster, clock, release, name):
         yield opened
 
 
-def bases_of(location, node):
-    bases = set(re.findall(r"bases/[\w.-]+", location.run(node, "inspect").stdout))
-    assert bases
-    return bases
-
-
-def items_of(node):
-    items = read_items(node, SHARDED)
-    items.pop(b"tick", None)  # Location.next_point() writes and deletes it.
-    return items
+def check_gaps(location, node, recorded):
+    assert gaps_of(location, node)[: len(recorded)] == recorded
+    longest = max(recorded, key=lambda gap: seconds_of(gap["until"]) - seconds_of(gap["from"]))
+    within = time_text(seconds_of(longest["until"]) - 1)
+    assert "is in a gap" in location.run(node, "inspect", "--at", within, status=4).stderr
 
 
 def restored(release, location, clock, *options):
     """The sharded keys of a new cluster, and the key of its group 1."""
-    with recording_cluster() as target:
-        node = start_node(target, clock)
-        location.run(node, "restore", "--yes", *options)
+    with restored_node(location, clock, *options) as node:
         if release.name not in BEFORE_0_5:
             assert node.ask("GET", UNCHANGED_KEY).text() == "unchanged"
         return items_of(node), node.ask("GET", GROUP_KEY).text()
@@ -86,6 +83,8 @@ def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(
     assert record["location_id"]
     if release.name not in BEFORE_0_5:
         assert record["keep"] == KEEP_S
+    if "gaps" in expected:
+        check_gaps(location, node, expected["gaps"][name])
     location.run(node, "verify")
     for point in (*expected["points"][name], newest):
         found = restored(release, location, clock, "--at", point["time"])
@@ -102,8 +101,10 @@ def test_InterruptedRestoreToATime_IsResumed(cluster, clock, release):
     point = expected["points"][CONTINUOUS[0]][0]
     eventually(lambda: b'"restoring"' in node.request("GET", "/v1/kv/t").body, "it is unfinished")
     clock.ctl("--endpoints", node.url, *restore_command(cluster.folder, point), "--continue")
-    # The release has not recorded that the cluster was unused, so the remaining keys get new ETags.
     items, saved = items_of(node), ChangeLog(node, expected).items(point["count"])
+    if release.name not in BEFORE_0_6:
+        assert items == saved
+    # An older release has not recorded that the cluster was unused, so some keys get new ETags.
     assert items.keys() == saved.keys()
     for key, item in items.items():
         assert (item.value, item.expires_at) == (saved[key].value, saved[key].expires_at), key

@@ -5,10 +5,11 @@ import json
 
 import pytest
 from contents import SHARDED, read_items
-from dates import NEXT_DAY, Clock
+from dates import FUTURE, NEXT_DAY, Clock
 from expected import Expected
-from exports import ARCHIVE, FILES, MANY_KEYS, UNFINISHED, start_node, write_many_keys
-from packing import EXPECTED, releases_since_0_3, releases_with, unpack
+from exports import ARCHIVE, FILES, MANY_KEYS, OF_SNAPSHOT, UNFINISHED, start_node, write_many_keys
+from packing import EXPECTED, load_expected, releases_since_0_3, releases_since_0_6, releases_with
+from packing import unpack
 from writer import Writer
 
 # An import sends the remaining time, so a key expires later by the duration of its request.
@@ -59,3 +60,15 @@ def test_UnfinishedExport_IsNotImported_AndIsContinued(cluster, release):
         rows = rows_of(file)
         assert [row["key"] for row in rows] == MANY_KEYS
         assert (rows[0]["value"], rows[-1]["value"]) == ("recorded", "today")
+
+
+@pytest.mark.parametrize("release", releases_since_0_6(OF_SNAPSHOT), ids=lambda path: path.name)
+def test_UnfinishedExportOfASnapshot_IsContinuedAtItsInstant(cluster, release):
+    unpack(release / OF_SNAPSHOT, cluster.folder)
+    clock, file = Clock(cluster.folder, FUTURE), cluster.folder / "pinned.csv"
+    node, snapshot = start_node(cluster, clock), load_expected(cluster.folder)["snapshot"]
+    write_many_keys(Writer(node, Expected(), "exports"), b"today")
+    export = ["export", "many/", "--file", file, "--snapshot-id", snapshot, "--continue"]
+    clock.ctl("--endpoints", node.url, *export)
+    rows = [(row["key"], row["value"]) for row in rows_of(file)]
+    assert rows == [(key, "recorded") for key in MANY_KEYS]

@@ -4,7 +4,7 @@ import pytest
 from contents import get_json
 from dates import NEXT_DAY, Clock
 from harness import eventually
-from packing import load_expected, releases_since_0_3, unpack
+from packing import BEFORE_0_6, load_expected, releases_since_0_3, unpack
 from recorded_tls import user_of, whoami
 from revocations import BACKUP, REVOCATIONS, STATE, admin_options, start_secure, store_for
 from store_history import add_store_node, empty_store
@@ -32,6 +32,13 @@ def check_certificates(cluster, expected):
         assert store_for(cluster, name).serves(1) == is_admitted, name
 
 
+def check_former_ports(node, expected):
+    """Only an admin may give the former port of a store to a new one."""
+    for port, status in (*((port, 403) for port in expected["former_ports"]), (23839, 201)):
+        store = empty_store(node, 39, port=port)
+        assert node.ask("POST", "/v1/groups", store, bearer(expected["operator"])).status == status
+
+
 @pytest.mark.smoke
 def test_StateDirectory_KeepsRevocationsAndFormerPorts(cluster, clock, release):
     unpack(release / STATE, cluster.folder)
@@ -40,11 +47,7 @@ def test_StateDirectory_KeepsRevocationsAndFormerPorts(cluster, clock, release):
     check_certificates(cluster, expected)
     [old], [new] = expected["listed"]["nodes"], get_json(node, REVOCATIONS)["nodes"]
     assert old.items() <= new.items()
-
-    # Only an admin may give the former port of a store to a new one.
-    for port, status in (*((port, 403) for port in expected["former_ports"]), (23839, 201)):
-        store = empty_store(node, 39, port=port)
-        assert node.ask("POST", "/v1/groups", store, bearer(expected["operator"])).status == status
+    check_former_ports(node, expected)
 
     revoked = cluster.folder / "users/revoked-1/admin"
     clock.ctl(*admin_options(node), "security", "reinstate", f"{revoked}.crt")
@@ -58,4 +61,7 @@ def test_Backup_RestoresRevocations(cluster, clock, release):
     cluster.wait_placed(1)
     clock.ctl(*admin_options(node), "backup", "restore", cluster.folder / "backup", "--yes",
               "--add-users")
-    check_certificates(cluster, load_expected(cluster.folder))
+    expected = load_expected(cluster.folder)
+    check_certificates(cluster, expected)
+    if release.name not in BEFORE_0_6:
+        check_former_ports(node, expected)

@@ -3,11 +3,13 @@
 import subprocess
 
 import pytest
-from archives import HELD, RECIPES, SPACES, wait_newest_version
+from appends import write_appends
+from archives import HELD, MANAGED_GROUPS, RECIPES, SPACES, wait_newest_version
 from contents import (
     EQUAL,
     SHARDED,
     compare_replicas,
+    etag_of,
     get_json,
     key_path,
     read_ranges,
@@ -17,7 +19,7 @@ from counters import write_counters, write_stamped
 from dates import YEAR_S
 from expected import Expected, layout_of
 from harness import BIN, eventually
-from packing import BEFORE_0_5, EXPECTED, releases_with, unpack
+from packing import BEFORE_0_5, EXPECTED, releases_since_0_6, releases_with, unpack
 from writer import Writer
 
 RELEASES = releases_with("backup.tar.xz")
@@ -26,6 +28,7 @@ STATES = [
     for release in RELEASES
     for recipe in (RECIPES if release.name in BEFORE_0_5 else (*RECIPES, HELD))
 ]
+SINCE_0_6 = releases_since_0_6("backup.tar.xz")
 FLAGS = ["-election_ms=2000"]
 
 
@@ -61,6 +64,10 @@ def write_more(node, expected):
         writer.write_keys(space, "4")
         writer.write_with_idempotency_keys(space, "4")
         write_stamped(writer, space, "4")
+        write_appends(writer, space, "4")
+    for group, etag in expected.deleted_groups.items():
+        writer.send(201, "POST", "/v1/groups", {"id": int(group), "members": [1]})
+        assert etag_of(writer.send(204, "PUT", f"/v1/groups/{group}/kv/k", b"new")) > etag
     writer.split(b"h/2")
     writer.merge(b"m\xff")
     writer.put(SHARDED, b"n/merged", b"v")
@@ -70,7 +77,7 @@ def write_more(node, expected):
 def check_writes_and_restart(cluster, expected):
     write_more(cluster[1], expected)
     cluster.kill_all()
-    start_all(cluster, ["-compare_every_s=1"])
+    start_all(cluster, ["-compare_every_s=1", "-workers=3"])
     expected.check(list(cluster)[-1])
     compare_replicas(cluster)
     wait_compared(cluster)
@@ -108,10 +115,35 @@ def test_Backup_IsRestoredWhole(cluster, release):
     eventually(lambda: read_ranges(node), "the first range")
     restore = ["--endpoints", node.url, "--timeout", "60", "backup", "restore", backup, "--yes"]
     subprocess.run([BIN / "multiraftctl", *restore], check=True)
-    # Neither idempotency keys nor the ids of ranges come back.
+    # A backup has none of these, nor the ids of ranges.
     expected.replays.clear()
+    expected.record_etags, expected.last_appends, expected.deleted_groups = {}, {}, {}
     layout = layout_of(node)
     assert [r[1:] for r in layout["ranges"]] == [r[1:] for r in expected.layout["ranges"]]
     expected.layout["ranges"] = layout["ranges"]
     expected.check(node)
     check_writes_and_restart(cluster, expected)
+
+
+@pytest.mark.parametrize("release", SINCE_0_6, ids=lambda folder: folder.name)
+def test_OnlyManagedGroups_ReplaceADeadVoter(cluster, is_isolated, release):
+    if not is_isolated:
+        pytest.skip("the nodes would call their former ports, and a network namespace needs root")
+    open_archive(release / "three-nodes.tar.xz", cluster)
+    one, two = (cluster.add(number, flags=FLAGS) for number in (1, 2))
+    one.join = two.join = f"{one.raft_address},{two.raft_address}"
+    cluster.add(4, one, FLAGS)
+    start_all(cluster, ["-dead_after_s=2"])
+    for group in MANAGED_GROUPS:
+        cluster.wait_voters(group, [1, 2, 4])
+    assert [member["id"] for member in one.members(9)] == [1, 2, 3]
+
+
+@pytest.mark.parametrize("release", SINCE_0_6, ids=lambda folder: folder.name)
+def test_StateDirectory_WithoutItsNewestSegment_IsRefused(cluster, release):
+    open_archive(release / "rocksdb-killed.tar.xz", cluster)
+    node = cluster.add(1, flags=FLAGS)
+    newest = max(node.state_dir.glob("log/0/*.seg"))
+    newest.unlink()
+    assert node.start().wait_exit() != 0
+    assert newest.name in node.tail()

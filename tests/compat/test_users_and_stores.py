@@ -3,12 +3,13 @@
 import pytest
 from archives import wait_newest_version
 from dates import FUTURE, NEXT_DAY, Clock
+from expected import record_etags
 from harness import eventually
 from packing import load_expected, releases_with, unpack
 from recorded_tls import tls_context
 from snapshot_formats import format_of_store
 from store_history import GROUP, check_history, check_restored, check_store_writes
-from users import check_idempotency_keys, check_users, list_snapshots, write_users
+from users import check_feeds, check_idempotency_keys, check_users, list_snapshots, write_users
 from users_and_stores import BACKUP, RECIPES, SNAPSHOT, start_node
 
 pytestmark = pytest.mark.parametrize("release", releases_with(BACKUP), ids=lambda path: path.name)
@@ -35,7 +36,10 @@ def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
     expected = load_expected(cluster.folder)
     store = start_node(cluster, Clock(cluster.folder, FUTURE), [f"-engine={recipe.engine}"]).wait()
     node, users = store.node, expected["users"]
+    if etags := expected.get("etags"):
+        eventually(lambda: record_etags(node) == etags, f"the ETags are {etags}")
     if recipe.secure:
+        check_feeds(node, users)
         check_idempotency_keys(node, users)
         check_users(node, users, is_next_day=False)
         check_only_the_tenant_is_admitted(store, clock)

@@ -6,6 +6,7 @@ still locked. The other two have no decision, and their keys on node 3 are locke
 locks and a record on node 1, whereas "pending" has a ticket, so its home knows nothing of it.
 
 From 0.5.0 on, all three read one key and add to one counter in each range, under shared locks.
+From 0.6.0 on, some of the adds have rules, and the home is marked as contested.
 Before 0.4.0 there is no "begun", and "pending" has the locks and the record on node 1.
 """
 
@@ -20,11 +21,12 @@ from collections.abc import Sequence
 from contents import Json, read_ranges
 from dates import FUTURE, YEAR_S, Clock
 from harness import BIN, Cluster, Node, eventually
-from packing import BEFORE_0_3, BEFORE_0_4, BEFORE_0_5, EXPECTED
+from packing import BEFORE_0_3, BEFORE_0_4, BEFORE_0_5, BEFORE_0_6, EXPECTED
 from packing import pack, recording_cluster, save_expected
 
 BOUNDARIES = ["h", "q"]
 PREFIXES = "aks"  # One in each range.
+HIDDEN = {"sum": False}  # Only such adds share a lock.
 PARTIAL_BACKUP = "transactions-partial-backup.tar.xz"
 
 
@@ -49,10 +51,12 @@ class Workload:
     has_counters: bool = True
     has_counts: bool = True  # From 0.4.0 on, each transaction also locks a span.
     has_shared_keys: bool = True
+    has_rules: bool = True
 
     @staticmethod
     def of(release: pathlib.Path) -> "Workload":
-        return Workload(*(release.name not in old for old in (BEFORE_0_3, BEFORE_0_4, BEFORE_0_5)))
+        earlier = (BEFORE_0_3, BEFORE_0_4, BEFORE_0_5, BEFORE_0_6)
+        return Workload(*(release.name not in old for old in earlier))
 
     @property
     def undecided(self) -> list[str]:
@@ -61,20 +65,24 @@ class Workload:
     @property
     def locks(self) -> int:
         """Per transaction and range."""
-        return 3 + self.has_counters + self.has_counts + 2 * self.has_shared_keys
+        own = 3 + self.has_counters + self.has_counts
+        return own + 2 * self.has_shared_keys + 3 * self.has_rules
 
     def values(self, names: Sequence[str], values: dict[str, str], counter: str) -> dict[str, str]:
         values = {**values, "counter": counter} if self.has_counters else values
         return {f"{p}/{n}/{key}": values[key] for p in PREFIXES for n in names for key in values}
 
     def values_before(self, *names: str) -> dict[str, str]:
-        return self.values(names, {"replaced": "old", "deleted": "old"}, "40")
+        last = {"last": "1"} if self.has_rules else {}
+        return self.values(names, {"replaced": "old", "deleted": "old", **last}, "40")
 
     def values_after(self, *names: str) -> dict[str, str]:
         return self.values(names, {"replaced": "new", "ttl": "new"}, "42")
 
     def shared_values(self, commits: int) -> dict[str, str]:
         values = {"read": "old", "sum": str(40 + 2 * commits)} if self.has_shared_keys else {}
+        if self.has_rules:
+            values |= {"bounded": str(40 - commits), "max": ("40", "50", "60")[min(commits, 2)]}
         return {f"{p}/shared/{key}": values[key] for p in PREFIXES for key in values}
 
     def request_of(self, name: str) -> tuple[str, str, Json, dict[str, str]]:
@@ -93,8 +101,16 @@ class Workload:
             if self.has_shared_keys:
                 body["compare"].append({"key": f"{shared}/read", "value": "old"})
                 body["then"].append({"add": {"key": f"{shared}/sum", "by": "2", "sum": False}})
+            if self.has_rules:
+                body["then"] += [
+                    {"add": {"key": f"{base}/last", "by": -1, "delete_at_zero": True, **HIDDEN}},
+                    {"add": {"key": f"{shared}/bounded", "by": -1, "at_least": 0, **HIDDEN}},
+                    {"max": {"key": f"{shared}/max", "to": 50 if name == "committed" else 60}},
+                ]
             wrong = {"key": f"{base}/replaced", "value": "of the wrong branch"}
             body["else"].append({"put": wrong})
+        if self.has_rules:
+            body["then"][0]["put"]["contested"] = True
         # Only a transaction with an idempotency key gets a ticket.
         return "POST", "/v1/txn", body, {} if name == "begun" else {"Idempotency-Key": name}
 

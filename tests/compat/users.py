@@ -3,7 +3,7 @@
 from contents import Json, get_json
 from dates import HOUR_S, YEAR_S
 from harness import NOT_YET, Node, eventually
-from history import Snapshot
+from history import Snapshot, create_feed
 
 USERS = "/v1/auth/users"
 SHOP = [
@@ -30,6 +30,7 @@ REQUESTS = (
     ("PUT", "/v1/placement", {"paused": False}, {"operator", "root"}),
     ("GET", USERS, None, {"root"}),
 )
+FEED = {"prefix": "shop/"}
 ONCE = ("PUT", "/v1/kv/shop/once", b"once")
 
 
@@ -80,6 +81,28 @@ def write_users(node: Node, record: Json, round_: str) -> None:
     record["etags"][shop] = answer.headers["ETag"]
 
 
+def write_feeds(node: Node, record: Json, round_: str) -> None:
+    """A user creates one feed, and is given another. Such a user's name must not contain an @."""
+    user = f"shop{round_}"
+    # The deletion of the group withdraws the last grant.
+    assert node.ask("POST", "/v1/groups", {"id": 6, "members": [1]}).status == 201
+    grants = {"grants": [*SHOP, {"role": "writer", "group": "6"}]}
+    assert node.ask("PUT", f"{USERS}/{user}", grants, {"If-None-Match": "*"}).status == 200
+    assert node.ask("DELETE", "/v1/groups/6").status == 204
+    token = create_token(node, user)["token"]
+    assert node.ask("PUT", f"/v1/feeds/{user}.own", FEED, bearer(token)).status == 200
+    create_feed(node, f"{user}.given", user=user, **FEED)
+    record.setdefault("with_feeds", {})[user] = token
+
+
+def check_feeds(node: Node, record: Json) -> None:
+    """Each user may delete only the feed that it has created."""
+    for user, token in record.get("with_feeds", {}).items():
+        for name, status in (("given", 403), ("own", 204)):
+            response = node.ask("DELETE", f"/v1/feeds/{user}.{name}", None, bearer(token))
+            assert response.status == status, response
+
+
 def take_snapshots(node: Node, record: Json, round_: str) -> None:
     """The pin of a snapshot stores its user, and whether it is for a backup."""
     shop, backup = (bearer(record["valid"][f"{kind}@{round_}"][0]) for kind in ("shop", "backup"))
@@ -95,7 +118,8 @@ def list_snapshots(node: Node) -> list[Json]:
 def check_users(node: Node, record: Json, is_next_day: bool = True) -> None:
     """The tokens with a TTL of an hour must be rejected only if the node runs at NEXT_DAY."""
     listed = {user["name"]: user["grants"] for user in get_json(node, USERS)["users"]}
-    assert listed == {user: GRANTS[user.partition("@")[0]] for user in record["valid"]}
+    grants = {user: GRANTS[user.partition("@")[0]] for user in record["valid"]}
+    assert listed == grants | dict.fromkeys(record.get("with_feeds", ()), SHOP)
     for user, tokens in record["valid"].items():
         for token in tokens:
             answer = node.ask("GET", "/v1/auth/whoami", headers=bearer(token))

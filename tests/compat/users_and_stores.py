@@ -7,6 +7,7 @@ from archives import end, save_states
 from bucket import save_through_s3
 from contents import Json, read_ranges
 from dates import FUTURE, Clock
+from expected import record_etags
 from harness import Cluster, eventually
 from packing import EXPECTED, pack, recording_cluster, save_expected
 from recorded_tls import RecordedDirectory
@@ -17,9 +18,10 @@ from store_history import (
     add_short_lease,
     add_store_node,
     describe_store,
+    limit_store,
     write_store,
 )
-from users import list_snapshots, new_record, take_snapshots, write_users
+from users import list_snapshots, new_record, take_snapshots, write_feeds, write_users
 
 BACKUP = "secure-backup.tar.xz"
 SNAPSHOT = "store-snapshot.tar.xz"
@@ -87,10 +89,13 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
         if recipe.secure:
             write_users(node, users, str(round_))
             take_snapshots(node, users, str(round_))
+            write_feeds(node, users, str(round_))
+        limit_store(store, round_)
         compacted = write_store(store, round_)
         formats |= write_formats(node, round_)
     expected: Json = {"users": users, "store": describe_store(store, compacted)}
-    save_expected(directory, {**expected, "formats": formats, "snapshots": list_snapshots(node)})
+    expected |= {"formats": formats, "snapshots": list_snapshots(node), "etags": record_etags(node)}
+    save_expected(directory, expected)
 
     if recipe == RECIPES[0]:
         admin = ["--endpoints", node.url, "--security-dir", directory / "security"]

@@ -26,6 +26,13 @@ DETAILS: Json = {
     "base_at": "2099-12-31T02:00:00.000Z", "users_at": "2099-12-31T03:00:00.000Z",
     "groups": [{"id": "7", "saved_at": "2099-12-31T04:00:00.000Z"}, {"id": "8"}], "group_count": 3,
 }
+CHECKS: Json = {
+    "agent_version": 7, "epoch": "1", "head": "0:1.a.2", "previous_head": "",
+    "gaps": [{"from": "2099-12-31T11:10:00.000Z", "until": "2099-12-31T11:20:00.000Z"}],
+    "gap_count": 4, "verify_max_age": 172_800, "scrubbed_at": "2099-12-31T05:00:00.000Z",
+    "point_requests_served": 1, "served_point": "2099-12-31T12:00:00.000Z",
+    "last_point_error": "the storage is down",
+}
 
 
 def add_nodes(cluster: Cluster) -> list[Node]:
@@ -64,12 +71,15 @@ def report_details(node: Node) -> None:
         ("detailed/events", {"type": "loss_accepted"}),
         ("detailed/events", {"type": "base_requested"}),
         ("detailed/events", {**event, "type": "verified"}),
+        *[("detailed/events", {"type": "point_requested"})] * 2,
+        ("detailed", {"checks": CHECKS}),
         ("detailed", {"period": later_period, "base_requests_served": 1, "error": "no space left"}),
         ("detailed/events", {**event, "type": "verify_failed", "message": "a file is damaged"}),
     ):
         response = node.ask("POST" if "type" in body else "PUT", f"/v1/backups/{path}", body)
         assert response.status == 200, response
     assert response.json()["history_lost_at"]
+    assert response.json()["gaps"] == CHECKS["gaps"]
 
 
 def split_and_merge_automatically(node: Node) -> None:
