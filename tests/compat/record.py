@@ -8,12 +8,16 @@ from collections.abc import Callable
 
 import archives
 import backup_locations
+import consumers
+import epochs
 import exports
+import fences
 import horizons
 import idempotency_index
 import imports
 import interface
 import isolation
+import large_backups
 import node_directories
 import pins
 import recoveries
@@ -41,7 +45,11 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "horizons": horizons.record,
     "idempotency-index": idempotency_index.record,
     "pins": pins.record,
+    "consumers": consumers.record,
     "backup-locations": backup_locations.record,
+    "large-backups": large_backups.record,
+    "epochs": epochs.record,
+    "fences": fences.record,
     "zones": zoned_registry.record,
     "restores": restores.record,
     "recoveries": recoveries.record,
