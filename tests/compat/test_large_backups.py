@@ -4,7 +4,7 @@ import pytest
 from backup_locations import BUCKET, bases_of, follow, items_of, location_of, restored_node
 from bucket import upload
 from change_log import ChangeLog
-from dates import FUTURE, Clock
+from dates import FUTURE, HOURS_LATER, Clock
 from exports import start_node
 from large_backups import ARCHIVE, CONTINUOUS, DRAFTED, REPLACED, UNFINISHED
 from packing import load_expected, releases_since_0_6, unpack
@@ -14,9 +14,9 @@ pytestmark = pytest.mark.parametrize("release", releases_since_0_6(ARCHIVE), ids
 
 
 @pytest.fixture
-def clock(cluster):
-    """The snapshot of an interrupted backup expires within minutes."""
-    return Clock(cluster.folder, FUTURE)
+def clock(cluster, name):
+    """An interrupted backup expires within minutes, but new points must follow the old ones."""
+    return Clock(cluster.folder, HOURS_LATER if name == CONTINUOUS else FUTURE)
 
 
 @pytest.fixture
