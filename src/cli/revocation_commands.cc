@@ -54,8 +54,8 @@ Exit report_unconfirmed(Session& session, const UnconfirmedNodes& nodes, Withdra
   if (withdrawn == Withdrawn::kMaybeNodeKey) {
     text +=
         ". Their Raft ports accept a revoked node key for as long as they lack its revocation, so "
-        "if such a key has leaked, stop them. A stopped node is named until it returns or you "
-        "remove it";
+        "if such a key has leaked, stop them. A stopped node is named until it returns, or until "
+        "about 30 seconds after its removal";
   } else if (nodes.seconds_max == 0U) {
     session.complain(text);
     return Exit::kOk;
