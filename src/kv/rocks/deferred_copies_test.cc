@@ -57,9 +57,12 @@ class DeferredCopiesTest : public testing::RocksTest {
     commands.reserve(payloads.size());
     LogIndex index = machine_->applied_index();
     for (const SharedBytes& each : payloads) commands.push_back({++index, Term(1), each.view()});
-    StateMachine::Prefetch prefetch = machine_->prefetch(commands);
-    if (prefetch.reads) prefetch.reads();
-    return prefetch.commands;
+    for (int calls = 0; calls < 2; ++calls) {
+      StateMachine::Prefetch prefetch = machine_->prefetch(commands);
+      if (prefetch.reads) prefetch.reads();
+      if (prefetch.commands > 0) return prefetch.commands;
+    }
+    return 0;
   }
 
   std::unique_ptr<KvEngine> memory_ = make_memory_engine();
@@ -99,10 +102,20 @@ TEST_F(DeferredCopiesTest, PowerLossDuringTheCommit_LeavesTheStateBeforeTheEntry
 TEST_F(DeferredCopiesTest, ManySmallPutsOfLargeValues_AreAppliedAFewAtATime) {
   std::vector<SharedBytes> puts(kDocuments);
   for (int i = 0; SharedBytes & put : puts) put = encode_put(key(i++), "");
-  (void)applied_together(puts);  // The sizes of values on the disk are unknown at first.
+  EXPECT_EQ(applied_together(puts), 1U) << "the values are larger than the first guess";
   EXPECT_EQ(applied_together(puts), 4U);
   puts.insert(puts.begin(), encode_pin_command({PinCommand::Action::kAdd, {Pin::Kind::kFeed, 2}}));
   EXPECT_EQ(applied_together(puts), 1U) << "a new pin changes what later commands cost";
+}
+
+TEST_F(DeferredCopiesTest, PutsOfSmallValuesOnTheDisk_AreAppliedTogether) {
+  std::vector<SharedBytes> puts(kDocuments);
+  for (int i = 0; SharedBytes & put : puts) put = encode_put(key(i++), "small");
+  run_in_both(puts);
+  ASSERT_TRUE(engine_->flush().is_ok());
+  EXPECT_EQ(applied_together(puts), puts.size());
+  run_in_both(puts);
+  EXPECT_EQ(testing::hash_of(*machine_), testing::hash_of(*model_));
 }
 
 }  // namespace

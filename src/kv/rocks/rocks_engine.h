@@ -168,6 +168,9 @@ class RocksState final : public KvReader {
     Rows rows;
     std::shared_ptr<FetchedIndex> index;
     std::vector<ListedSpan> spans{};  ///< Only for the next apply().
+    /// For the next prefetch(), if the last one has left the number of commands open: so many are
+    /// ready, or 0 if their rows were too large.
+    std::optional<size_t> ready_commands{};
   };
   Prefetched prefetched MR_GUARDED_BY(mutex);
 

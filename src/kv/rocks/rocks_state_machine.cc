@@ -102,6 +102,7 @@ class RocksStateMachine final : public KvStateMachine {
   void want_horizon(IndexReads& reads) const;
   /// For one command that discards the index of idempotency keys.
   Prefetch prefetch_spill();
+  std::optional<size_t> take_ready_commands(LogIndex at);
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
@@ -361,6 +362,12 @@ StateMachine::Prefetch RocksStateMachine::prefetch_spill() {
   return {std::move(spill), 1};
 }
 
+std::optional<size_t> RocksStateMachine::take_ready_commands(LogIndex at) {
+  const MutexLock lock(state_->mutex);
+  if (state_->prefetched.at != at) return std::nullopt;
+  return std::exchange(state_->prefetched.ready_commands, std::nullopt);
+}
+
 StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
   if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
   // A step of a merge is applied alone: it changes which rows the other commands see.
@@ -373,6 +380,10 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     return applier_.store().prefetch(commands, is_readable ? state_ : nullptr, spilling_of(state_));
   }
   const LogIndex at = applied_index();
+  if (const std::optional<size_t> ready = take_ready_commands(at)) {
+    if (*ready > 0) return {nullptr, std::min(*ready, commands.size())};
+    commands = commands.first(1);
+  }
   idempotency_.follow(layout_.tablet, at);
   Wanted wanted;
   absl::flat_hash_map<std::string_view, size_t> sizes;  // Including values too large to keep.
@@ -439,16 +450,23 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     state_->prefetched = {at, std::move(wanted.known), {}, std::move(wanted.listed)};
     return {nullptr, covered};
   }
-  Task reads = [state = state_, at, covered, wanted = std::move(wanted)]() mutable {
+  // The sizes of rows on the disk are a guess, and a commit that saves large ones delays all groups
+  // of the worker. So the host asks again when the sizes are known.
+  const bool asks_again = covered > 1 && !wanted.cold.empty() &&
+                          descriptor_.pins.overlaps(descriptor_.start, descriptor_.end);
+  Task reads = [state = state_, at, covered, asks_again, wanted = std::move(wanted)]() mutable {
     // Errors are ignored here: apply() meets and reports them again.
     wanted.known.reserve(wanted.known.size() + wanted.cold.size());
     std::optional<size_t> largest;
-    // Beyond this size, a transaction is refused or drops its pins, and reads nothing more.
-    const size_t bytes_max = covered * (kLookedBytesMax + kSavingLimitBytes);
+    // Beyond the second size, a transaction is refused or drops its pins, and reads nothing more.
+    const size_t bytes_max = asks_again ? admission::ApplyCost::kBytesMax
+                                        : covered * (kLookedBytesMax + kSavingLimitBytes);
+    size_t bytes = 0;
     read_rows(*state, std::move(wanted.cold), bytes_max,
               [&](std::string_view key, std::string_view stored) {
                 keep(key.substr(kTabletPrefixBytes), stored, wanted.known);
                 largest = std::max(largest.value_or(0), stored.size());
+                bytes += stored.size();
               });
     if (largest) state->cold_row_bytes = *largest;
     std::vector<ListedSpan> spans;
@@ -462,8 +480,9 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (!wanted.index.empty()) index = fetch_index(*state, std::move(wanted.index));
     const MutexLock lock(state->mutex);
     state->prefetched = {at, std::move(wanted.known), std::move(index), std::move(spans)};
+    if (asks_again) state->prefetched.ready_commands = bytes < bytes_max ? covered : 0;
   };
-  return {std::move(reads), covered};
+  return {std::move(reads), asks_again ? 0 : covered};
 }
 
 }  // namespace
