@@ -95,7 +95,9 @@ install(DIRECTORY ${packaging}/container ${packaging}/grafana ${packaging}/prome
 # In the checkout, two files of the chart are links, which would break in a copy of the installed one.
 install(DIRECTORY ${packaging}/chart DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
         COMPONENT programs PATTERN multiraft.rules.yml EXCLUDE PATTERN rollout EXCLUDE)
-install(FILES ${packaging}/prometheus/multiraft.rules.yml ${packaging}/container/rollout
+install(FILES ${packaging}/prometheus/multiraft.rules.yml
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft/chart COMPONENT programs)
+install(PROGRAMS ${packaging}/container/rollout
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft/chart COMPONENT programs)
 install(FILES ${packaging}/multiraft.conf ${packaging}/backup.env
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft COMPONENT programs)

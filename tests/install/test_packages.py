@@ -67,6 +67,7 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
     assert not in_chart.is_symlink() and in_chart.read_text() == alerts
     script = in_chart.with_name("rollout")
     assert not script.is_symlink() and "--in-pod" in script.read_text()
+    assert os.access(script, os.X_OK)
     pages = set(re.findall(r"docs/[\w/-]+\.md", alerts))
     assert pages and all((unpacked / tree / "share/doc/multiraft" / p).exists() for p in pages)
 
