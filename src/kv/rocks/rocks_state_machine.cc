@@ -458,7 +458,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     // Errors are ignored here: apply() meets and reports them again.
     wanted.known.reserve(wanted.known.size() + wanted.cold.size());
     std::optional<size_t> largest;
-    // Beyond the second size, a transaction is refused or drops its pins, and reads nothing more.
+    // A transaction that needs more than its limits is refused or drops its pins, and then reads
+    // nothing more. If the host asks again, it is enough to know that one commit cannot hold all.
     const size_t bytes_max = asks_again ? admission::ApplyCost::kBytesMax
                                         : covered * (kLookedBytesMax + kSavingLimitBytes);
     size_t bytes = 0;
