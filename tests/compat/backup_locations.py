@@ -16,7 +16,7 @@ from change_log import ChangeLog
 from contents import SHARDED, Item, Json, read_items
 from dates import FUTURE, HOUR_S, Clock
 from exports import start_node
-from following import QUICKLY, Location
+from following import QUICKLY, Location, seconds_of
 from harness import Cluster, Node, eventually
 from interruption import interrupt
 from packing import EXPECTED, pack, recording_cluster, save_expected
@@ -33,6 +33,7 @@ LARGE_VALUES = {f"large/{digit}": digit * (3 << 20) for digit in "123"}
 GROUP_KEY = "/v1/groups/1/kv/follower"
 UNCHANGED_KEY = "/v1/groups/7/kv/k"  # The first set of groups has no copy of it.
 SINCE_0_6 = ("GAP-*", "INTERIM", "verification/*")
+GAP_S = 8  # The agent notes a gap after two intervals and 5 s without a checkpoint.
 KEEP_S = 30 * 24 * HOUR_S
 
 
@@ -96,7 +97,11 @@ def pause_feed(location: Location, node: Node, log: ChangeLog, clock: Clock) -> 
     path = f"/v1/fences/{fence.json()['id']}"
     log.writer.send(200, "POST", path, {"holder": holder, "phase": "all"})
     log.put({"in-the-gap": holder})
-    time.sleep(6)
+
+    def age_of_newest_point_s() -> float:
+        return float(time.time() + clock.shift_s - seconds_of(location.points(node)[-1]))
+
+    eventually(lambda: age_of_newest_point_s() > GAP_S, "the pause counts as a gap", interval_s=0.5)
     log.writer.send(204, "DELETE", f"{path}?holder={holder}")
     location.next_point(node, clock.shift_s)
     assert gaps_of(location, node)[-1]["length"] != "0 s"

@@ -1,7 +1,5 @@
 """The fixtures of the cluster tests that these tests need too."""
 
-import pathlib
-
 import pytest
 
 pytest.register_assert_rewrite("harness", "contents", "expected", "store_history", "users")
@@ -13,12 +11,12 @@ from harness import Cluster  # noqa: E402
 def pytest_collection_modifyitems(items):
     """Drops the tests of data that no release has recorded yet, which only `dry_run` can run.
 
-    pytest would skip them with a placeholder as their `release`, and CI fails on such a skip.
+    Their list of releases is empty, so pytest would skip them, and CI fails on such a skip.
     """
 
     def has_data(item):
-        parameters = item.callspec.params if hasattr(item, "callspec") else {}
-        return isinstance(parameters.get("release", ""), (str, pathlib.Path))
+        reasons = (mark.kwargs.get("reason", "") for mark in item.iter_markers("skip"))
+        return not any(reason.startswith("got empty parameter set") for reason in reasons)
 
     items[:] = filter(has_data, items)
 

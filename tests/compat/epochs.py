@@ -1,7 +1,7 @@
 """Records a node that has started from a copy, and a bucket with backups of both its histories.
 
 In the first archive, the node has noticed the copy, and the epoch is in the saved states. In the
-second one, it was told with -restored_at, and the epoch is only in the logs.
+second one, the node was started with -restored_at, and the epoch is only in the logs.
 """
 
 import pathlib
