@@ -6,6 +6,7 @@ The first round ends up in the saved states, and the second one only in the log.
 import contextlib
 import pathlib
 import subprocess
+import time
 from collections.abc import Iterator
 
 from archives import end, save_states
@@ -76,14 +77,9 @@ def interrupt_first_copy(clock: Clock, node: Node) -> Json:
         assert node.ask("POST", "/v1/batch", {"ops": puts}).status == 200
     create_feed(node, READER, prefix=f"{READER}/")
     with reader(clock, node) as lines:
-        printed: list[list[str]] = []
-
-        def has_printed_a_position() -> bool:
-            printed.append(next(lines))
-            return printed[-1][0] == "progress" and any(line[0] == "put" for line in printed)
-
-        # A position comes once per second. Reading one line per poll makes the copy last longer.
-        eventually(has_printed_a_position, "feed read prints a position within its first copy")
+        printed = read_through(lines, "put")
+        time.sleep(1.1)  # Positions are offered once per second, and the full pipe stops the copy.
+        printed += read_through(lines, "progress")
         deleted = read_through(lines, "put")[-1][1]
     assert node.ask("DELETE", f"/v1/kv/{deleted}").status == 204
     covered = sum(line[0] == "put" for line in printed)
